@@ -1,4 +1,4 @@
-"""Invalid flow schemas and priority levels are refused."""
+"""Invalid flow schemas and priority levels are rejected."""
 
 from typing import Any
 

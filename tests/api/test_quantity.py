@@ -108,7 +108,7 @@ def test_subtraction_undoes_addition(a: Quantity, b: Quantity) -> None:
 
 
 @given(st.text(alphabet="0123456789.+-eEKMGimnu ", max_size=10))
-def test_any_text_parses_or_is_refused(text: str) -> None:
+def test_any_text_parses_or_is_rejected(text: str) -> None:
     try:
         amount = quantity.parse(text)
     except ValueError:

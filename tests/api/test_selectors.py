@@ -124,7 +124,7 @@ def test_label_selector_round_trip(wanted: list[Requirement]) -> None:
 
 
 @given(st.text(alphabet="ab=!(), <>n\tio", max_size=12))
-def test_any_text_parses_or_is_refused(text: str) -> None:
+def test_any_text_parses_or_is_rejected(text: str) -> None:
     try:
         selector = parse_label_selector(text)
     except BadRequest:

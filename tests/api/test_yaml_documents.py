@@ -48,7 +48,7 @@ def same(found: Any, wanted: Any) -> bool:
 
 @settings(max_examples=500, deadline=None, derandomize=True)
 @given(st.binary(max_size=40) | st.text(alphabet="ab01.-:?[]{}&*!|>'\"#%@, \n\t~<=", max_size=30).map(str.encode))
-def test_any_bytes_are_read_as_json_data_or_refused(text: bytes) -> None:
+def test_any_bytes_are_read_as_json_data_or_rejected(text: bytes) -> None:
     try:
         document = load_yaml(text)
         repeated_keys(text)

@@ -118,7 +118,7 @@ def test_connection_without_a_server_times_out() -> None:
     asyncio.run(scenario())
 
 
-def test_connections_beyond_the_limit_are_refused() -> None:
+def test_connections_beyond_the_limit_are_rejected() -> None:
     async def scenario() -> None:
         async with relaying(most=1) as world:
             reader, writer = await world.open()

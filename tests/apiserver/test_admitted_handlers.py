@@ -53,7 +53,7 @@ class Server:
         return answer
 
     async def forbid(self, name: str, operation: str, resource: str, expression: str) -> None:
-        """Adds a policy that refuses this request unless the expression is true."""
+        """Adds a policy that rejects this request unless the expression is true."""
         group, _, plural = resource.rpartition(":")
         rule = {"operations": [operation], "apiGroups": [group], "apiVersions": ["v1"], "resources": [plural]}
         spec = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": expression}]}

@@ -57,14 +57,14 @@ def test_inline_work_that_runs_too_long_is_retried_in_a_thread() -> None:
 
 @pytest.mark.parametrize("size", [1, LARGE_BYTES + 1])
 def test_errors_propagate_from_inline_and_offloaded_work(size: int) -> None:
-    def refuse() -> None:
+    def reject() -> None:
         raise BadRequest("no")
 
     async def scenario() -> None:
         offloader = Offloader()
         for way in (offloader.run, offloader.attempt):
             with pytest.raises(BadRequest):
-                await way(size, refuse)
+                await way(size, reject)
         offloader.close()
 
     asyncio.run(scenario())

@@ -131,7 +131,7 @@ def test_a_server_that_had_joined_is_restored_at_the_new_machines_address(
     assert record is not None and record.machine_ip == "192.0.2.9"
 
 
-def test_a_machine_that_is_no_server_refuses_a_backup(layout: Layout, tmp_path: Path) -> None:
+def test_a_machine_that_is_no_server_rejects_a_backup(layout: Layout, tmp_path: Path) -> None:
     write_record(layout, ClusterRecord(joined_as="worker", control_plane=False))
     with pytest.raises(CommandError, match="run this on a server"):
         back_up(layout.root, tmp_path / "backup.tar.gz")

@@ -222,7 +222,7 @@ def test_watch_that_keeps_closing_immediately_backs_off(server):
     scenario(server, steps)
 
 
-def test_a_refused_list_is_tried_again(server):
+def test_a_rejected_list_is_tried_again(server):
     async def main():
         clock = VirtualClock()
         server.fail = [Forbidden("no"), Forbidden("no")]

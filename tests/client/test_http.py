@@ -126,9 +126,9 @@ def test_delete_sends_its_options_as_a_body():
 
 
 def test_a_status_becomes_its_exception():
-    refusal = Conflict.modified("apps", "deployments", "web")
+    rejection = Conflict.modified("apps", "deployments", "web")
     with pytest.raises(Conflict, match="has been modified"):
-        ask(replying(answer(refusal.status(), "409 Conflict")), lambda c: c.update(DEPLOYMENT, POD_A))
+        ask(replying(answer(rejection.status(), "409 Conflict")), lambda c: c.update(DEPLOYMENT, POD_A))
 
 
 def test_non_status_error_includes_the_body():
@@ -147,7 +147,7 @@ def test_non_http_response_is_a_disconnection():
         ask(replying(b"SSH-2.0-OpenSSH_9.2\r\n"), lambda c: c.get(POD, "a", "web"))
 
 
-def test_a_refused_connection_names_the_address():
+def test_a_rejected_connection_names_the_address():
     async def main():
         client = HttpClient(ClusterAccess(server="http://127.0.0.1:1"), SystemClock())
         await client.get(POD, "a", "web")
@@ -247,7 +247,7 @@ def test_an_error_event_is_raised():
         watching(event("ERROR", Expired("too old resource version").status()))
 
 
-def test_a_refused_watch_is_raised():
+def test_a_rejected_watch_is_raised():
     with pytest.raises(Gone):
         ask(replying(b"HTTP/1.1 410 Gone\r\nContent-Length: 0\r\n\r\n"), lambda c: _first(c))
 
@@ -371,7 +371,7 @@ def test_tls_shows_the_client_certificate(tmp_path: Path, make_authority):
     assert peer["subject"] == ((("commonName", "kubernetes-admin"),),)
 
 
-def test_tls_refuses_a_server_of_another_authority(tmp_path: Path, make_authority):
+def test_tls_rejects_a_server_of_another_authority(tmp_path: Path, make_authority):
     with pytest.raises(Disconnected, match="certificate is not trusted"):
         tls_call(make_authority(), tmp_path, certificate_authority=make_authority().certificate)
 

@@ -199,7 +199,7 @@ def test_the_context_names_its_namespace_for_clients_that_have_no_default(tmp_pa
         ("as: jane, as-groups: dev", "must be a list"),
     ],
 )
-def test_an_impersonation_that_cannot_be_sent_is_refused(inline: Path, user: str, why: str):
+def test_an_impersonation_that_cannot_be_sent_is_rejected(inline: Path, user: str, why: str):
     inline.write_text(INLINE.replace('token: "0123"', f'token: "0123", {user}'))
     with pytest.raises(KubeconfigError, match=why):
         read_kubeconfig(inline)

@@ -35,7 +35,7 @@ class Accounts:
 
 
 class Wire:
-    """Records who sends what; refuses the tokens in `revoked`."""
+    """Records who sends what; rejects the tokens in `revoked`."""
 
     address = "here"
 

@@ -33,7 +33,7 @@ class FakeClient:
         self.revision = 0
         self.watchers: list[tuple[str, asyncio.Queue[WatchEvent]]] = []
         self.log: list[tuple[WatchEvent, str]] = []
-        self.refuse: Callable[[str, Resource, Object | None], None] = lambda verb, resource, obj: None
+        self.reject: Callable[[str, Resource, Object | None], None] = lambda verb, resource, obj: None
         self.calls: list[tuple[str, str, str]] = []
         self.kinds: list[Resource] = []
         self.held: dict[str, list[WatchEvent]] = {}
@@ -238,7 +238,7 @@ class FakeClient:
 
     def _called(self, verb: str, resource: Resource, obj: Object | None, name: str) -> None:
         self.calls.append((verb, resource.plural, name))
-        self.refuse(verb, resource, obj)
+        self.reject(verb, resource, obj)
 
     def _find(self, resource: Resource, name: str, namespace: str) -> Object:
         found = self.objects.get(self._key(resource, namespace, name))

@@ -1,4 +1,4 @@
-"""No loop repeats a refused write without pause. All of them want to write here, and the API server refuses it."""
+"""No loop repeats a rejected write without pause. All of them want to write here, and the API server rejects it."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -256,22 +256,22 @@ SCENE: dict[str, list[tuple[Any, dict[str, Any]]]] = {
 }
 LOOPS = [loop for loop in CONTROLLERS if loop is not DiscoveryController and not issubclass(loop, SnapshotLoop)]
 """The snapshot controllers need discovery, and have this test in `snapshots/`."""
-REFUSALS: tuple[Callable[[], StatusError], ...] = (
+REJECTIONS: tuple[Callable[[], StatusError], ...] = (
     lambda: Conflict("the object has been modified"),
     lambda: Forbidden("exceeded quota: small"),
 )
 
 
-@pytest.mark.parametrize("refusal", REFUSALS, ids=["conflict", "forbidden"])
+@pytest.mark.parametrize("rejection", REJECTIONS, ids=["conflict", "forbidden"])
 @pytest.mark.parametrize("loop", LOOPS, ids=lambda loop: loop.name)
-def test_rejected_write_is_retried_with_backoff(loops: Any, loop: Any, refusal: Any) -> None:
+def test_rejected_write_is_retried_with_backoff(loops: Any, loop: Any, rejection: Any) -> None:
     tries: Counter[tuple[str, str, str]] = Counter()
 
-    def refuse(verb: str, resource: Any, obj: Any) -> None:
+    def reject(verb: str, resource: Any, obj: Any) -> None:
         if verb in WRITES:
             name = (obj or {}).get("metadata", {}).get("name", "")
             tries[verb, resource.plural, name] += 1
-            raise refusal()
+            raise rejection()
 
     async def scenario() -> None:
         for resource, obj in SCENE[loop.name]:
@@ -280,7 +280,7 @@ def test_rejected_write_is_retried_with_backoff(loops: Any, loop: Any, refusal: 
             await loops.settle(LONG_S / 20)
 
     loops.api.kinds = [CONFIG_MAP, DEPLOYMENT]
-    loops.api.refuse = refuse
+    loops.api.reject = reject
     settings = Settings(root_ca_pem="PEM", control_plane_nodes=("n1",), node_grace_s=2 * LONG_S)
     loops.run([DiscoveryController, loop], scenario, settings)
     wanted = {key: count for key, count in tries.items() if key[1] != "events"}

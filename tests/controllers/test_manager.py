@@ -100,7 +100,7 @@ class Reader(Steady):
 
 
 def test_unserved_kind_blocks_only_controllers_that_need_it(loops: Any) -> None:
-    def refuse(verb: str, resource: Any, _: Any) -> None:
+    def reject(verb: str, resource: Any, _: Any) -> None:
         if resource is SECRET and verb == "list":
             raise NotFound("the server could not find the requested resource")
 
@@ -116,7 +116,7 @@ def test_unserved_kind_blocks_only_controllers_that_need_it(loops: Any) -> None:
         await loops.settle(60)
         assert seen == ["a"]
 
-    loops.api.refuse = refuse
+    loops.api.reject = reject
     manager = loops.run([Watched, Reader], scenario)
     troubles.append(manager.trouble("reader"))
     assert troubles == ["is waiting for the initial list of secrets"]

@@ -178,19 +178,19 @@ def test_a_new_orphan_beyond_the_wanted_number_is_adopted_then_deleted(loops: An
 
 
 def test_quota_rejection_is_tried_once_per_sync_and_shown_as_a_condition(loops: Any) -> None:
-    def refuse(verb: str, resource: Any, obj: Any) -> None:
+    def reject(verb: str, resource: Any, obj: Any) -> None:
         if verb == "create" and resource.plural == "pods":
             raise Forbidden("exceeded quota: compute")
 
     async def scenario() -> None:
-        loops.api.refuse = refuse
+        loops.api.reject = reject
         loops.api.put(REPLICA_SET, make_set(50))
         await loops.clock.settle()
         # The set's own new condition wakes it once more.
         assert sum(c[:2] == ("create", "pods") for c in loops.api.calls) <= 2
         (condition,) = loops.api.one(REPLICA_SET, "web")["status"]["conditions"]
         assert (condition["type"], condition["reason"]) == ("ReplicaFailure", "FailedCreate")
-        loops.api.refuse = lambda *_: None
+        loops.api.reject = lambda *_: None
         await loops.settle(120)
         assert "conditions" not in loops.api.one(REPLICA_SET, "web")["status"]
         assert len(loops.api.all(POD)) == 50
@@ -200,12 +200,12 @@ def test_quota_rejection_is_tried_once_per_sync_and_shown_as_a_condition(loops: 
 
 
 def test_a_terminating_namespace_is_not_tried_again(loops: Any) -> None:
-    def refuse(verb: str, resource: Any, obj: Any) -> None:
+    def reject(verb: str, resource: Any, obj: Any) -> None:
         if verb == "create" and resource.plural == "pods":
             raise Forbidden("it is being terminated", {"causes": [{"reason": "NamespaceTerminating"}]})
 
     async def scenario() -> None:
-        loops.api.refuse = refuse
+        loops.api.reject = reject
         loops.api.put(REPLICA_SET, make_set(1))
         await loops.settle(600)
         assert sum(c[:2] == ("create", "pods") for c in loops.api.calls) <= 2

@@ -1,4 +1,4 @@
-"""Certificates of a cluster: renewed when they expire, refused when they are broken."""
+"""Certificates of a cluster: renewed when they expire, rejected when they are broken."""
 
 from datetime import UTC
 from pathlib import Path

@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.cli.interface import CommandError
 from kajitori.credentials.prepare import alternative_names
-from kajitori.datadir.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
+from kajitori.datadir.cluster_network import cluster_network, reject_missing_family, reject_wrong_network
 from kajitori.datadir.data_dir import has_run
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord, write_record
@@ -26,8 +26,8 @@ def test_all_parts_agree_on_the_ranges(tmp_path):
     assert {"10.9.0.1", "172.30.4.1"} <= set(alternative_names(CHOSEN))
     node = kubelet_config(Layout(tmp_path), CHOSEN, "node-3")
     assert (node.node_ip, node.cluster_dns) == ("172.30.4.3", ("10.9.0.10",))
-    refuse_wrong_network(None, CHOSEN)
-    refuse_wrong_network(CHOSEN, CHOSEN)
+    reject_wrong_network(None, CHOSEN)
+    reject_wrong_network(CHOSEN, CHOSEN)
 
 
 def test_cluster_that_never_ran_may_change_its_ranges(tmp_path):
@@ -53,7 +53,7 @@ def test_a_range_of_each_family_makes_a_cluster_with_both():
     assert (network.node_ips(2), network.gateways) == (("172.30.4.2", "fd00:10:89::2"), ("172.30.4.1", "fd00:10:89::1"))
     assert (network.dns_ips, network.service_ip) == (("10.9.0.10", "fd00:9::a"), "10.9.0.1")
     assert [each.pod_cidr for each in network.by_family] == ["10.8.0.0/16", "fd00:10:244::/56"]
-    refuse_wrong_network(None, record)
+    reject_wrong_network(None, record)
 
 
 def test_a_cluster_may_have_ipv6_alone():
@@ -61,14 +61,14 @@ def test_a_cluster_may_have_ipv6_alone():
     network = cluster_network(record)
     assert (network.families, network.pod_cidr, network.dns_ip) == ((6,), "fd00:10:244::/56", "fd00:9::a")
     assert record.node_address("node-3") == "fd00:10:89::3"
-    refuse_wrong_network(None, record)
+    reject_wrong_network(None, record)
 
 
 def test_missing_ipv6_support_is_reported(tmp_path):
-    refuse_missing_family(ClusterRecord(), tmp_path / "none")
-    refuse_missing_family(services("fd00:9::/112"), tmp_path)
+    reject_missing_family(ClusterRecord(), tmp_path / "none")
+    reject_missing_family(services("fd00:9::/112"), tmp_path)
     with pytest.raises(CommandError, match="IPv6 is disabled"):
-        refuse_missing_family(services("fd00:9::/112"), tmp_path / "none")
+        reject_missing_family(services("fd00:9::/112"), tmp_path / "none")
 
 
 def test_a_joined_machine_has_the_addresses_by_which_others_reach_it():
@@ -99,7 +99,7 @@ def services(cidr):
         (None, ClusterRecord(node_network="10.8.0.0/28"), "between /16 and /25"),
     ],
 )
-def test_ranges_that_cannot_work_are_refused(before, after, message):
+def test_ranges_that_cannot_work_are_rejected(before, after, message):
     with pytest.raises(CommandError) as error:
-        refuse_wrong_network(before, after)
+        reject_wrong_network(before, after)
     assert message in str(error.value)

@@ -64,7 +64,7 @@ def test_a_broken_record_names_the_file_and_the_remedies(tmp_path: Path, text: s
     assert str(layout.record) in str(caught.value)
 
 
-def test_another_format_is_refused(tmp_path: Path) -> None:
+def test_another_format_is_rejected(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     layout.record.write_text(json.dumps({"format": FORMAT + 1}))
     with pytest.raises(CommandError, match=f"format {FORMAT + 1}"):

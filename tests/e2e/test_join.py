@@ -48,8 +48,8 @@ def test_a_machine_joins_and_comes_back_after_a_power_failure(machines: Laborato
 
 def test_name_of_a_live_machine_is_rejected_without_leftovers(machines: Laboratory) -> None:
     line = machines["a1"].run("kajitori", "token").stdout.split()[1:]
-    refused = machines["a3"].run("kajitori", *line, "--name", "a2", check=False)
-    assert (refused.returncode, "another machine is already running as the node a2" in refused.stderr) == (1, True)
+    rejected = machines["a3"].run("kajitori", *line, "--name", "a2", check=False)
+    assert (rejected.returncode, "another machine is already running as the node a2" in rejected.stderr) == (1, True)
     assert machines["a3"].run("ls", "/var/lib/kajitori").stdout == ""
 
 

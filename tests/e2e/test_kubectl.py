@@ -49,19 +49,19 @@ def test_apply_is_idempotent_and_diff_shows_a_change(notes: Cluster, tmp_path: P
     assert "+            cpu: 60m" in diff.stdout
 
 
-def test_unknown_fields_wrong_types_and_immutable_changes_are_refused(notes: Cluster) -> None:
-    def refusal(document: dict) -> str:
+def test_unknown_fields_wrong_types_and_immutable_changes_are_rejected(notes: Cluster) -> None:
+    def rejection(document: dict) -> str:
         result = notes.run("kajitori", "kubectl", "apply", "-f", "-", stdin=json.dumps(document), check=False)
         assert result.returncode == 1
         return result.stderr
 
     configmap = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x", "namespace": "notes"}}
-    assert 'unknown field "dta"' in refusal({**configmap, "dta": {}})
-    assert "cannot unmarshal" in refusal({**configmap, "data": {"a": 1}})
+    assert 'unknown field "dta"' in rejection({**configmap, "dta": {}})
+    assert "cannot unmarshal" in rejection({**configmap, "data": {"a": 1}})
     deployment = notes.get("deployment", "web", "-n", "notes")
     deployment["spec"]["selector"]["matchLabels"] = {"app": "other"}
     deployment["spec"]["template"]["metadata"]["labels"]["app"] = "other"
-    assert "field is immutable" in refusal(deployment)
+    assert "field is immutable" in rejection(deployment)
 
 
 def test_label_annotate_patch_and_wait(notes: Cluster, web_pod: str) -> None:

@@ -22,7 +22,7 @@ def alone(request: pytest.FixtureRequest, tmp_path: Path) -> Cluster:
     return Cluster(tmp_path / "data")
 
 
-def test_a_running_cluster_refuses_a_second_one(cluster: Cluster, tmp_path: Path) -> None:
+def test_a_running_cluster_rejects_a_second_one(cluster: Cluster, tmp_path: Path) -> None:
     again = cluster.run("kajitori", "up", check=False)
     assert again.returncode == 1
     assert "already running" in again.stderr

@@ -191,7 +191,7 @@ def test_services_work_from_pods_hosts_and_other_nodes(tmp_path: Path, monkeypat
             await check_udp(w)
             await check_silence_of_a_dead_name_server()
             await check_host_port(w)
-            await check_one_that_the_kernel_refuses(w, monkeypatch)
+            await check_one_that_the_kernel_rejects(w, monkeypatch)
             await check_what_others_undo(w)
             tasks = await check_restart(w, tasks, clock)
             for task in tasks:
@@ -262,8 +262,8 @@ async def check_host_asks_itself(w: World) -> None:
     sh("ip address delete 192.0.2.1/32 dev lo")
 
 
-async def check_one_that_the_kernel_refuses(w: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A Service that our checks accept but the kernel refuses loses its own rules, but no other Service does."""
+async def check_one_that_the_kernel_rejects(w: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A Service that our checks accept but the kernel rejects loses its own rules, but no other Service does."""
 
     def compile_strangely(service: Object, *rest: Any) -> Ruleset:
         strange = service["metadata"]["name"] == "strange"

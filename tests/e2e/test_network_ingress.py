@@ -188,7 +188,7 @@ def test_ingress_serves_through_every_change_without_losing_a_request(
             await check_settings(backends)
             await check_passthrough(backends)
             monkeypatch.setattr("kajitori.network.ingress.ingress_rules.reason_against", lambda *_, **__: "")
-            await check_one_that_envoy_refuses(backends)
+            await check_one_that_envoy_rejects(backends)
             first = controller.envoy.pid
             await cancel(tasks)
             assert fetch("http://shop.test/") in ("e", "f"), "Envoy serves without the agent"
@@ -381,8 +381,8 @@ async def check_passthrough(backends: Backends) -> None:
         Path("/run/netns/pair").unlink()
 
 
-async def check_one_that_envoy_refuses(backends: Backends) -> None:
-    """An Ingress that our checks accept but Envoy refuses is found, and does not affect others."""
+async def check_one_that_envoy_rejects(backends: Backends) -> None:
+    """An Ingress that our checks accept but Envoy rejects is found, and does not affect others."""
     backends.add_ingress("refused", "refused.test", "/a?b")
     backends.add_ingress("next", "next.test")
     await eventually(lambda: fetch("http://next.test/") in ("e", "f"), "the Ingress after a refused one")

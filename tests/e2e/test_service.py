@@ -30,9 +30,9 @@ def _start(machine: Machine) -> str:
 def test_a_cluster_as_a_service_leaves_its_containers_alone_when_it_starts_again(tmp_path: Path) -> None:
     with laboratory(tmp_path / f"service-{os.getpid()}", a=1) as machines:
         machine = machines["a1"]
-        refused = machine.run("kajitori", "up", "--service", check=False)
-        assert refused.returncode == 1
-        assert "this machine does not use systemd" in refused.stderr
+        rejected = machine.run("kajitori", "up", "--service", check=False)
+        assert rejected.returncode == 1
+        assert "this machine does not use systemd" in rejected.stderr
         first = _start(machine)
         eventually(lambda: "Ready" in machine.kubectl("get", "nodes").split(), "a node that is Ready")
         containerd = machine.run("pgrep", "-x", "containerd").stdout

@@ -29,9 +29,9 @@ def test_servers_first_then_the_others_and_no_request_is_lost(web_to_upgrade: We
     before = containers(server, "-l", "app=web")
     load = subprocess.Popen(server.command("sh", "-c", LOAD, "load", address), stdout=subprocess.PIPE, text=True)
     try:
-        refused = following.run(worker, "restart", check=False)
-        assert refused.returncode == 1
-        assert "upgrade all servers first" in refused.stderr
+        rejected = following.run(worker, "restart", check=False)
+        assert rejected.returncode == 1
+        assert "upgrade all servers first" in rejected.stderr
         following.run(server, "restart")
         assert versions(server) == {"node-1": NEXT, "a2": __version__, "b1": __version__}
         assert server.kubectl("exec", "on-a2", "--", "hostname").strip() == "on-a2"

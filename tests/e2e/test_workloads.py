@@ -117,8 +117,8 @@ def test_a_budget_blocks_eviction_and_drain(space: Space) -> None:
     space.until("pdb", "guarded", "status.currentHealthy", "2")
     drain = ("drain", "node-1", "--pod-selector=app=guarded", "--timeout=5s", "--force", "--ignore-daemonsets")
     try:
-        refused = space.fails(*drain)
-        assert "Cannot evict pod as it would violate the pod's disruption budget" in refused
+        rejected = space.fails(*drain)
+        assert "Cannot evict pod as it would violate the pod's disruption budget" in rejected
         assert "SchedulingDisabled" in space.kubectl("get", "node", "node-1")
         space.kubectl("patch", "pdb", "guarded", "--type=merge", "-p", '{"spec":{"minAvailable":0}}')
         space.until("pdb", "guarded", "status.disruptionsAllowed", "2")

@@ -19,12 +19,12 @@ from kajitori.datadir.known_servers import write_servers
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord, require_record
 from kajitori.etcd import membership, trust
-from kajitori.etcd.cluster import refuse_superseded
+from kajitori.etcd.cluster import reject_superseded
 from kajitori.etcd.maintenance import UNBORN_MAX_S, Maintenance
 from kajitori.etcd.member import known_members, permit_birth, remember_members, store_url
 from kajitori.etcd.move import forget_servers
 from kajitori.etcd.process import command, read_record
-from kajitori.etcd.versions import refuse_incompatible
+from kajitori.etcd.versions import reject_incompatible
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_api import rpc_pb2 as pb
@@ -275,7 +275,7 @@ def test_an_etcd_joins_only_a_cluster_of_its_version_or_the_one_before(
     own: str, others: list[str], joins: bool
 ) -> None:
     with nullcontext() if joins else pytest.raises(CommandError, match="install their version"):
-        refuse_incompatible(own, others)
+        reject_incompatible(own, others)
 
 
 @pytest.mark.parametrize("is_restored", [False, True])
@@ -297,10 +297,10 @@ def test_removed_member_does_not_start(layout: Layout, monkeypatch: pytest.Monke
     (layout.etcd.data / "member").mkdir(parents=True)
     write_servers(layout.servers, ["192.0.2.7:6443"])
     remember_members(layout, [] if is_restored else ["192.0.2.7:2379"])
-    asyncio.run(refuse_superseded(layout, ALONE, SystemClock()))
+    asyncio.run(reject_superseded(layout, ALONE, SystemClock()))
     if is_restored:  # it would begin a new cluster, even if the old one still lists it
         layout.etcd.restored.touch()
     else:
         names.remove("node-1")
     with pytest.raises(CommandError, match=r"store rejoin 192\.0\.2\.7`"):
-        asyncio.run(refuse_superseded(layout, ALONE, SystemClock()))
+        asyncio.run(reject_superseded(layout, ALONE, SystemClock()))

@@ -37,7 +37,7 @@ def run(
             stopping.set()
         await _never()
 
-    monkeypatch.setattr(process, "refuse_clone", _at_once)
+    monkeypatch.setattr(process, "reject_clone", _at_once)
     monkeypatch.setattr(process, "note_trusted", lambda _: starts.append(True))
     monkeypatch.setattr(process, "command", lambda *_: program)
     monkeypatch.setattr(process, "turn_to_restart", turn_to_restart)

@@ -22,12 +22,12 @@ def test_systemd_accepts_the_unit(tmp_path: Path, folder: str) -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def _service(folder: Path, refused: str = "") -> tuple[Service, list[str]]:
+def _service(folder: Path, rejected: str = "") -> tuple[Service, list[str]]:
     asked: list[str] = []
 
     def systemctl(*arguments: str) -> None:
         asked.append(" ".join(arguments))
-        if arguments[0] == refused:
+        if arguments[0] == rejected:
             raise CommandError("systemctl: no")
 
     return Service(Layout(folder / "data"), folder / "units", systemctl, booted=folder), asked
@@ -47,7 +47,7 @@ def test_service_starts_now_and_at_boot_until_removed(tmp_path: Path) -> None:
 
 
 def test_failed_service_start_is_reported_with_its_log(tmp_path: Path) -> None:
-    service, _ = _service(tmp_path, refused="restart")
+    service, _ = _service(tmp_path, rejected="restart")
     log = Layout(tmp_path / "data").log("supervisor")
     log.parent.mkdir(parents=True)
     log.write_text("E supervisor: apiserver did not become ready\n")
@@ -79,7 +79,7 @@ def test_only_the_usual_data_directory_has_the_plain_name(tmp_path: Path) -> Non
 
 def test_missing_systemd_is_reported_with_the_fix(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="kajitori up --detach"):
-        Service(Layout(tmp_path), booted=tmp_path / "absent").refuse_impossible()
+        Service(Layout(tmp_path), booted=tmp_path / "absent").reject_impossible()
 
 
 def test_systemd_is_notified_once_when_the_api_server_responds(

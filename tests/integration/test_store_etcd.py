@@ -175,9 +175,9 @@ def test_two_servers_admit_no_more_than_a_quota_together(two: TwoServers):
                 for side, client in (("a", a), ("b", b))
             ]
             answers = await asyncio.gather(*creates, return_exceptions=True)
-            refused = [answer for answer in answers if isinstance(answer, Exception)]
-            assert all(isinstance(why, Forbidden) and "exceeded quota: q" in why.message for why in refused), refused
-            assert len(answers) - len(refused) == 10
+            rejected = [answer for answer in answers if isinstance(answer, Exception)]
+            assert all(isinstance(why, Forbidden) and "exceeded quota: q" in why.message for why in rejected), rejected
+            assert len(answers) - len(rejected) == 10
             assert len((await b.list(core.SECRET, namespace)).items) == 10
         await a.close()
         await b.close()

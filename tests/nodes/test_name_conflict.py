@@ -64,7 +64,7 @@ def test_node_does_not_start_while_a_live_machine_has_its_name() -> None:
 
             async def started(*, renews: bool) -> None:
                 starting = asyncio.ensure_future(
-                    name_conflict.refuse_namesake(plane.client, "web-2", "192.0.2.7", clock)
+                    name_conflict.reject_namesake(plane.client, "web-2", "192.0.2.7", clock)
                 )
                 await clock.advance(10)
                 if renews:
@@ -148,7 +148,7 @@ def test_cloned_server_disk_does_not_start_a_second_member(tmp_path: Path, monke
 
     def start_at(address: str) -> None:
         here[0] = address
-        asyncio.run(cluster.refuse_clone(layout, record, VirtualClock()))
+        asyncio.run(cluster.reject_clone(layout, record, VirtualClock()))
 
     monkeypatch.setattr(cluster, "_member_at", at)
     monkeypatch.setattr(cluster, "member_address", lambda _: here[0])

@@ -154,8 +154,8 @@ def test_added_affinity_applies_to_all_pods(world, pod):
     required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
     world.profile = _profile({"NodeAffinity": {"addedAffinity": required}})
     assert world.decide(pod()).node == "b"
-    refusal = world.decide(pod(nodeSelector={"kubernetes.io/hostname": "a"}))
-    assert refusal.message == (
+    rejection = world.decide(pod(nodeSelector={"kubernetes.io/hostname": "a"}))
+    assert rejection.message == (
         "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, "
         "1 node(s) didn't match scheduler-enforced node affinity."
     )

@@ -89,8 +89,8 @@ def test_node_selector(world, pod):
     world.node("a", labels={"disk": "ssd"})
     world.node("b", labels={"disk": "hdd"})
     assert world.decide(pod(nodeSelector={"disk": "hdd"})).node == "b"
-    refusal = world.decide(pod(nodeSelector={"disk": "tape"}))
-    assert refusal.message == "0/2 nodes are available: 2 node(s) didn't match Pod's node affinity/selector."
+    rejection = world.decide(pod(nodeSelector={"disk": "tape"}))
+    assert rejection.message == "0/2 nodes are available: 2 node(s) didn't match Pod's node affinity/selector."
 
 
 @pytest.mark.parametrize(
@@ -162,8 +162,8 @@ def test_anti_affinity_keeps_replicas_apart_in_both_directions(world, pod):
     anti = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [_term({"app": "x"})]}}
     placed = {world.place(pod(labels={"app": "x"}, affinity=anti)) for _ in range(2)}
     assert placed == {"a", "b"}
-    refusal = world.decide(pod(labels={"app": "x"}, affinity=anti))
-    assert refusal.message == "0/2 nodes are available: 2 node(s) didn't match pod anti-affinity rules."
+    rejection = world.decide(pod(labels={"app": "x"}, affinity=anti))
+    assert rejection.message == "0/2 nodes are available: 2 node(s) didn't match pod anti-affinity rules."
     indifferent = world.decide(pod(labels={"app": "x"}))
     assert indifferent.message == "0/2 nodes are available: 2 node(s) didn't satisfy existing pods anti-affinity rules."
 
@@ -320,8 +320,8 @@ def test_min_domains(world, pod):
     world.node("a", labels={ZONE: "1"})
     constraint = [{**_spread({"app": "x"}, ZONE), "minDomains": 2}]
     assert world.place(pod(labels={"app": "x"}, topologySpreadConstraints=constraint)) == "a"
-    refusal = world.decide(pod(labels={"app": "x"}, topologySpreadConstraints=constraint))
-    assert refusal.message == "0/1 nodes are available: 1 node(s) didn't match pod topology spread constraints."
+    rejection = world.decide(pod(labels={"app": "x"}, topologySpreadConstraints=constraint))
+    assert rejection.message == "0/1 nodes are available: 1 node(s) didn't match pod topology spread constraints."
 
 
 def test_ineligible_nodes_do_not_count_for_skew(world, pod):

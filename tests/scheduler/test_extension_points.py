@@ -128,7 +128,7 @@ async def test_permit_lets_pods_wait_for_each_other_with_their_reservations():
         assert await cluster.placed() == {"first": "a", "second": "a"}
 
 
-class Refusing(Permit):
+class Rejecting(Permit):
     name = "Refusing"
 
     async def permit(self, pod, node, handle):
@@ -145,7 +145,7 @@ class Preparing(PreBind):
 @pytest.mark.parametrize(
     ("plugin", "reason", "message"),
     [
-        (Refusing(), "Unschedulable", "0/1 nodes are available: 1 not today."),
+        (Rejecting(), "Unschedulable", "0/1 nodes are available: 1 not today."),
         (Preparing(), "SchedulerError", 'running PreBind plugin "Preparing": no disk'),
     ],
 )
@@ -243,7 +243,7 @@ async def test_first_bind_plugin_that_binds_ends_the_chain():
 class Advice(PostFilter):
     name = "Advice"
 
-    def remedy(self, pod, refusal, cluster, profile, rng):
+    def remedy(self, pod, rejection, cluster, profile, rng):
         return Remedy(f"ask for a larger node than {len(cluster.nodes)} have")
 
 
@@ -251,8 +251,8 @@ def test_custom_post_filter_plugin(world, pod):
     world.node("a", cpu="1")
     view = world.view(pod(cpu="2"))
     profile = Profile().without("DefaultPreemption").with_plugins(Advice())
-    refusal = profile.decide(view, world.cluster, None)
-    found = profile.remedy(view, refusal, world.cluster, None)
+    rejection = profile.decide(view, world.cluster, None)
+    found = profile.remedy(view, rejection, world.cluster, None)
     assert found.message == "no new claims to deallocate, ask for a larger node than 1 have"
 
 

@@ -138,8 +138,8 @@ def test_freed_capacity_is_reserved_for_the_preemptor(world, pod):
     world.node("a", cpu="2")
     high = PodView(pod("high", cpu="2", priority=9))
     world.cluster.nominated[high.uid] = Nomination(high, "a")
-    refusal = world.decide(pod("low", cpu="1"))
-    assert refusal.message == "0/1 nodes are available: 1 Insufficient cpu."
+    rejection = world.decide(pod("low", cpu="1"))
+    assert rejection.message == "0/1 nodes are available: 1 Insufficient cpu."
     assert world.decide(pod("higher", cpu="1", priority=10)).node == "a"
     assert world.profile.decide(high, world.cluster, random.Random(1)).node == "a"
     assert world.nodes.requested["cpu"][world.nodes.row("a")] == 0

@@ -27,9 +27,9 @@ class LastInTheAlphabet(Score):
 def test_custom_filter_plugin(world, pod):
     world.profile = Profile().with_plugins(OnlyGreen())
     world.node("a", labels={"colour": "red"})
-    refusal = world.decide(pod())
-    assert refusal.message == "0/1 nodes are available: 1 node(s) weren't green."
-    assert refusal.wakes_on == Change.ANY
+    rejection = world.decide(pod())
+    assert rejection.message == "0/1 nodes are available: 1 node(s) weren't green."
+    assert rejection.wakes_on == Change.ANY
     world.node("b", labels={"colour": "green"})
     assert world.decide(pod()).node == "b"
 
@@ -48,7 +48,7 @@ class Boastful(Score):
         return np.where(feasible, 101.0, -5.0)
 
 
-def test_a_score_beyond_the_range_is_refused(world, pod):
+def test_a_score_beyond_the_range_is_rejected(world, pod):
     world.profile = Profile().with_plugins(Boastful())
     world.node("a")
     world.node("b")

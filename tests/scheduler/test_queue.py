@@ -1,4 +1,4 @@
-"""The order in which pods are decided, and the moments at which refused pods are tried again."""
+"""The order in which pods are decided, and the moments at which rejected pods are tried again."""
 
 import asyncio
 
@@ -56,12 +56,12 @@ def test_error_always_backs_off_but_a_rejection_only_while_others_wait(pod):
     async def scenario():
         clock = VirtualClock()
         queue = SchedulingQueue(clock)
-        broken, refused = _view(pod, "broken"), _view(pod, "refused")
-        for view in (broken, refused):
+        broken, rejected = _view(pod, "broken"), _view(pod, "refused")
+        for view in (broken, rejected):
             queue.put(view)
         assert await _ready(queue, clock) == ["broken", "refused"]
         queue.failed_with_error(broken)
-        queue.failed(refused, Change.NODE)
+        queue.failed(rejected, Change.NODE)
         queue.put(_view(pod, "new"))
         queue.something_changed(Change.NODE)
         assert await _ready(queue, clock) == ["new", "refused"]

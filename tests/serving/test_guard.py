@@ -34,10 +34,10 @@ class ApiServer:
 
 
 def asked(guard, path, token="", certificate=None):
-    """Returns the status of the refusal and its message, or 200 and ""."""
+    """Returns the status of the rejection and its message, or 200 and ""."""
     headers = (("Authorization", f"Bearer {token}"),) if token else ()
-    refusal = asyncio.run(guard.refusal(Request("GET", path, {}, headers), certificate))
-    return (200, "") if refusal is None else (int(refusal.status), json.loads(refusal.body)["message"])
+    rejection = asyncio.run(guard.rejection(Request("GET", path, {}, headers), certificate))
+    return (200, "") if rejection is None else (int(rejection.status), json.loads(rejection.body)["message"])
 
 
 @pytest.mark.parametrize(

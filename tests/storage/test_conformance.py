@@ -87,9 +87,9 @@ def test_recreated_key_has_a_new_create_revision(run):
 def test_create_fails_when_the_key_exists(run):
     async def scenario(store):
         made = await store.commit(Put(A, b"1"), ABSENT)
-        with pytest.raises(Conflict) as refused:
+        with pytest.raises(Conflict) as rejected:
             await store.commit(Put(A, b"2"), ABSENT)
-        assert refused.value.current == Record(A, b"1", made, made)
+        assert rejected.value.current == Record(A, b"1", made, made)
         assert await store.revision() == made
 
     run(scenario)
@@ -99,18 +99,18 @@ def test_update_needs_the_expected_revision(run):
     async def scenario(store):
         old = await store.commit(Put(A, b"1"))
         new = await store.commit(Put(A, b"2"), old)
-        with pytest.raises(Conflict) as refused:
+        with pytest.raises(Conflict) as rejected:
             await store.commit(Put(A, b"3"), old)
-        assert refused.value.current == Record(A, b"2", old, new)
+        assert rejected.value.current == Record(A, b"2", old, new)
 
     run(scenario)
 
 
 def test_update_of_an_absent_key_conflicts_with_nothing_there(run):
     async def scenario(store):
-        with pytest.raises(Conflict) as refused:
+        with pytest.raises(Conflict) as rejected:
             await store.commit(Put(A, b"1"), 7)
-        assert refused.value.current is None
+        assert rejected.value.current is None
 
     run(scenario)
 
@@ -303,9 +303,9 @@ def test_what_was_compacted_cannot_be_read_or_watched(run):
         revision = await store.revision()
         await store.compact(revision - 1)
         for call in (store.read(A, revision - 2), store.scan("", at=revision - 2), take(store, "", revision - 3, 1)):
-            with pytest.raises(Compacted) as refused:
+            with pytest.raises(Compacted) as rejected:
                 await call
-            assert refused.value.oldest == revision - 1
+            assert rejected.value.oldest == revision - 1
         assert (await store.read(A, revision - 1)).modified == revision - 1
         (event,) = await take(store, "", revision - 1, 1)
         assert event.previous is not None and event.previous.key == B

@@ -1,4 +1,5 @@
-"""A damaged file is refused or read rightly, never served wrongly. Remains of a kill at the log's end are no damage."""
+"""A damaged file is rejected or read rightly, never served wrongly. Remains of a kill at the log's end are no
+damage."""
 
 import asyncio
 import random
@@ -62,7 +63,7 @@ def size(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str
 
 
 def test_a_flipped_bit_is_never_served(whole: Path, tmp_path: Path, size: str):
-    rng, content, refused = random.Random(7), whole.read_bytes(), 0
+    rng, content, rejected = random.Random(7), whole.read_bytes(), 0
     path = tmp_path / "state.db"
     for _ in range(120):
         damaged = bytearray(content)
@@ -73,17 +74,17 @@ def test_a_flipped_bit_is_never_served(whole: Path, tmp_path: Path, size: str):
         except (CannotOpen, Unavailable) as error:
             assert str(error).startswith(f"{path}: "), error
             assert "\n" not in str(error)
-            refused += 1
+            rejected += 1
         suspicion(path).unlink(missing_ok=True)
-    assert refused > 60  # the others hit free space, or parts that are not read
+    assert rejected > 60  # the others hit free space, or parts that are not read
 
 
-def test_a_torn_last_page_is_refused_with_the_remedy(whole: Path, tmp_path: Path, size: str):
+def test_a_torn_last_page_is_rejected_with_the_remedy(whole: Path, tmp_path: Path, size: str):
     path = tmp_path / "state.db"
     content = whole.read_bytes()
     path.write_bytes(content[: -4096 // 2])
-    refused = CannotOpen if size == "small" else (CannotOpen, Unavailable)
-    with pytest.raises(refused, match=rf"^{path}: the file is damaged \(.*\): restore a backup, or choose another"):
+    rejected = CannotOpen if size == "small" else (CannotOpen, Unavailable)
+    with pytest.raises(rejected, match=rf"^{path}: the file is damaged \(.*\): restore a backup, or choose another"):
         asyncio.run(read(path))
     suspicion(path).unlink(missing_ok=True)
     path.write_bytes(content[:-4096] + bytes(4096))

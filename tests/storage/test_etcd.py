@@ -40,7 +40,7 @@ def test_certificates_that_are_missing_are_named(tmp_path):
         Members(EtcdAddress(("a:1",), ca=f"{tmp_path}/nowhere/ca.pem"))
 
 
-def test_a_certificate_without_its_key_is_refused(tmp_path):
+def test_a_certificate_without_its_key_is_rejected(tmp_path):
     with pytest.raises(CannotOpen, match="specify both, or neither"):
         Members(EtcdAddress(("a:1",), certificate=f"{tmp_path}/cert.pem"))
 

@@ -168,7 +168,7 @@ def test_a_second_opening_names_the_data_directory(path: Path):
     on(path, lambda store: fill(store, 1))
 
 
-def test_another_data_format_is_refused(path: Path):
+def test_another_data_format_is_rejected(path: Path):
     on(path, lambda store: fill(store, 1))
     with apsw.Connection(str(path)) as connection:
         connection.execute("UPDATE meta SET value = 99 WHERE name = 'format'")
@@ -177,7 +177,7 @@ def test_another_data_format_is_refused(path: Path):
         on(path, lambda store: fill(store, 1))
 
 
-def test_someone_elses_database_is_refused(path: Path):
+def test_someone_elses_database_is_rejected(path: Path):
     path.parent.mkdir()
     connection = apsw.Connection(str(path))
     connection.execute("CREATE TABLE kine (id INTEGER)")
@@ -186,7 +186,7 @@ def test_someone_elses_database_is_refused(path: Path):
         on(path, lambda store: fill(store, 1))
 
 
-def test_a_file_that_is_no_database_is_refused(path: Path):
+def test_a_file_that_is_no_database_is_rejected(path: Path):
     path.parent.mkdir()
     path.write_bytes(b"hello" * 1000)
     with pytest.raises(CannotOpen, match="damaged"):

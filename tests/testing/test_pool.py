@@ -190,9 +190,9 @@ def test_faults_by_rule(cluster_pool):
             {"on": "^POST .*/configmaps", "answer": 429, "times": 2}, {"on": "^DELETE", "cut": "after"}
         )
         for _ in range(2):
-            with pytest.raises(ApiFailure) as refused:
+            with pytest.raises(ApiFailure) as rejected:
                 client.create(obj)
-            assert refused.value.code == 429
+            assert rejected.value.code == 429
         client.create(obj)
         with pytest.raises(OSError, match=r"reset|closed|EOF"):
             client.delete("configmap", "a")

@@ -4,7 +4,7 @@ import pytest
 
 from tools.chaos.history import Outcome, Read, Seen, Write, faults
 
-DONE, REFUSED, UNSURE = Outcome.DONE, Outcome.REFUSED, Outcome.UNSURE
+DONE, REJECTED, UNSURE = Outcome.DONE, Outcome.REJECTED, Outcome.UNSURE
 
 
 def write(value: str | None, expect: int, revision: int, outcome: Outcome = DONE, at: float = 0.0) -> Write:
@@ -30,7 +30,7 @@ def test_write_with_an_unknown_outcome_may_or_may_not_be_applied() -> None:
     ("writes", "reads", "watches", "fault"),
     [
         ([*GOOD, write("x", 3, 6, at=5)], [], [], "expected 3 and found 5"),
-        ([*GOOD, write("x", 5, 0, REFUSED, 5)], [Read("/a", 6, "x", 6, 6, 7)], [], "was refused"),
+        ([*GOOD, write("x", 5, 0, REJECTED, 5)], [Read("/a", 6, "x", 6, 6, 7)], [], "was refused"),
         (GOOD, [Read("/a", 3, "1", 2, 2.4, 2.6)], [], "was read as 1"),
         (GOOD, [Read("/a", 3, "2", 3, 5, 6)], [], "was answered before it began"),
         (GOOD, [], [[Seen("/a", 2, "1"), Seen("/a", 3, "2"), Seen("/a", 5, "3")]], "lacks"),

@@ -14,7 +14,7 @@ from enum import Enum
 
 class Outcome(Enum):
     DONE = "done"
-    REFUSED = "refused"
+    REJECTED = "refused"
     """The store said that nothing was written."""
     UNSURE = "unsure"
 
@@ -85,7 +85,7 @@ def _learn(writes: Sequence[Write], reads: Sequence[Read], watches: Sequence[Seq
                     write.revision, deletions[revision] = revision, write
             continue
         write = by_value.get(value)
-        if write is None or write.outcome is Outcome.REFUSED:
+        if write is None or write.outcome is Outcome.REJECTED:
             yield f"{key} had the value {value} at {revision}, which was {'refused' if write else 'never written'}"
         elif write.revision not in (0, revision):
             yield f"{key} got the value {value} twice, at {write.revision} and {revision}"

@@ -75,19 +75,19 @@ class FaultyRuntime(FakeRuntime):
         else:
             super()._emit(kind, container_id)
 
-    def _refuse_twin(self, is_taken: bool, name: str) -> None:
+    def _reject_twin(self, is_taken: bool, name: str) -> None:
         if is_taken:
             raise RuntimeFailure(f"name {name} is reserved")
 
     async def run_sandbox(self, config: SandboxConfig) -> str:
         taken = {(box.uid, box.attempt) for box in self.boxes.values()}
-        self._refuse_twin((config.uid, config.attempt) in taken, f"{config.name}_{config.attempt}")
+        self._reject_twin((config.uid, config.attempt) in taken, f"{config.name}_{config.attempt}")
         return await super().run_sandbox(config)
 
     async def create_container(self, sandbox_id: str, config: ContainerConfig, sandbox: SandboxConfig) -> str:
         taken = {(r.name, r.attempt, r.labels[labels.POD_UID]) for r in self.found.values()}
         wanted = config.name, config.attempt, config.labels[labels.POD_UID]
-        self._refuse_twin(wanted in taken, f"{config.name}_{config.attempt}")
+        self._reject_twin(wanted in taken, f"{config.name}_{config.attempt}")
         return await super().create_container(sandbox_id, config, sandbox)
 
     async def start_container(self, container_id: str) -> None:

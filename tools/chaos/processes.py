@@ -106,7 +106,7 @@ class Load:
         try:
             stored = await (client.update if expect else client.create)(core.CONFIG_MAP, obj)
         except (Conflict, AlreadyExists):
-            write.outcome = Outcome.REFUSED
+            write.outcome = Outcome.REJECTED
         except (Disconnected, StatusError):
             await asyncio.sleep(_RETRY_S)
         else:

@@ -150,12 +150,12 @@ class Load:
         try:
             write.revision = await store.commit(change, write.expect)
         except Conflict as conflict:
-            write.outcome = Outcome.REFUSED
+            write.outcome = Outcome.REJECTED
             return conflict.current
         except OutcomeUnknown:
             return await self._read(store, key)
         except Unavailable:
-            write.outcome = Outcome.REFUSED
+            write.outcome = Outcome.REJECTED
             await asyncio.sleep(0.05)
             return record
         write.outcome, write.ended_s = Outcome.DONE, time.monotonic()

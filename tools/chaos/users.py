@@ -115,7 +115,7 @@ class Users:
         await self.client.create(resource, made)
 
     async def act(self) -> None:
-        """Make one change; the API may refuse it."""
+        """Make one change; the API may reject it."""
         deeds: list[tuple[int, Callable[[], Awaitable[None]]]] = [
             (6, self._roll),
             (3, self._scale),

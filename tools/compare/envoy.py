@@ -59,8 +59,8 @@ class LocalEnvoy:
 
     async def _write(self) -> None:
         self._feed.write(self._resources)
-        if await Acceptance(self._feed, self._directory, self._clock).refused_kinds():
-            raise NetworkError(f"Envoy rejects the resources: {dict(self._feed.refused)}")
+        if await Acceptance(self._feed, self._directory, self._clock).rejected_kinds():
+            raise NetworkError(f"Envoy rejects the resources: {dict(self._feed.rejected)}")
 
     def _access_of(self, owner: ObjectKey) -> Access | None:
         return access_in(owner, self._resources.passwords.get(owner), self._lookup.secret)

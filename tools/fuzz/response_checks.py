@@ -94,11 +94,11 @@ class Judge(logging.Handler):
         if not asked.reads_secrets and any(mark in head + body for mark in _MARKS):
             faults.append("a secret is told")
         if status >= 400:
-            faults += _refusal(asked, status, lines, body)
+            faults += _rejection(asked, status, lines, body)
         return faults
 
 
-def _refusal(asked: Asked, status: int, lines: list[bytes], body: bytes) -> list[str]:
+def _rejection(asked: Asked, status: int, lines: list[bytes], body: bytes) -> list[str]:
     if asked.method == "HEAD" or (status == 412 and not body):  # the same form as the answer about an unchanged file
         return []
     kind = next((line.lower() for line in lines if line.lower().startswith(b"content-type: ")), b"")

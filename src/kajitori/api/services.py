@@ -37,7 +37,7 @@ def prepare_service(service: Object) -> None:
     """Raises Invalid: upstream checks the addresses of a Service before anything else, even its name."""
     service["status"] = {"loadBalancer": {}}
     settle_new_addresses(service["spec"])
-    _refuse(service, contradictions(service["spec"]))
+    _reject(service, contradictions(service["spec"]))
 
 
 def prepare_service_update(new: Object, old: Object) -> None:
@@ -45,12 +45,12 @@ def prepare_service_update(new: Object, old: Object) -> None:
     keep_status(new, old)
     spec, before = new["spec"], old["spec"]
     settle_addresses(spec, before)
-    _refuse(new, contradictions(spec, before))
+    _reject(new, contradictions(spec, before))
     _keep_ports(spec, before)
     _drop_of_former_type(spec, before)
 
 
-def _refuse(service: Object, errors: list[FieldError]) -> None:
+def _reject(service: Object, errors: list[FieldError]) -> None:
     if errors:
         raise Invalid.of("", "Service", name_of(service), errors)
 

@@ -46,7 +46,7 @@ class Relay:
         self._most = most
         self._near: set[_ClientEnd] = set()
         self._listener: asyncio.Server | None = None
-        self._refused = 0
+        self._rejected = 0
 
     async def listen(self, hosts: Sequence[str], port: int) -> int:
         """Returns the port (port 0 takes a free one). Raises OSError."""
@@ -78,8 +78,8 @@ class Relay:
         if not peer or not is_within(peer[0], self._clients):
             return False
         if len(self._near) >= self._most:
-            self._refused += 1
-            if self._refused & (self._refused - 1) == 0:  # the first, and then ever fewer
+            self._rejected += 1
+            if self._rejected & (self._rejected - 1) == 0:  # the first, and then ever fewer
                 logger.warning("reached the limit of %d connections; rejecting new ones", self._most)
             return False
         self._near.add(near)

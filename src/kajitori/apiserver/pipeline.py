@@ -27,7 +27,7 @@ from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo, attributes_of, request_info
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Credentials, User, Verdict, decided
 from kajitori.apiserver.requests.pretty_json import indented, read_by_people
-from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.rejections import forbidden
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.responses import status_response, with_warnings
 from kajitori.apiserver.requests.timeout import check_timeout
@@ -185,7 +185,7 @@ class Pipeline:
         if trail is not None:
             trail.authorized(verdict, reason)
         if verdict is not Verdict.ALLOW:
-            self._metrics.refused("denied" if verdict is Verdict.DENY else "no-opinion")
+            self._metrics.rejected("denied" if verdict is Verdict.DENY else "no-opinion")
             raise forbidden(attributes, reason)
         context = RequestContext(request, user, attributes, resource, warnings)
         if info.subresource in LONG_SUBRESOURCES:

@@ -45,7 +45,7 @@ from kajitori.apiserver.pipeline import Pipeline
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.origin import Notes
-from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
+from kajitori.apiserver.requests.rejections import method_not_allowed, no_such_resource
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import NOT_A_PATH, json_response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, Request, RequestContext

@@ -6,7 +6,7 @@ from kajitori.api.errors import BadRequest, MethodNotAllowed, NotFound
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.negotiation import accepted, accepted_as_object, encode_document
-from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
+from kajitori.apiserver.requests.rejections import method_not_allowed, no_such_resource
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import stored_response
 from kajitori.apiserver.requests.types import RequestContext

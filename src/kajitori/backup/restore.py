@@ -51,7 +51,7 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
     """Prepare the data directory so that `kajitori up` starts the saved cluster. Returns the steps to take on the other
     servers, if there are any. Raises CommandError."""
     layout = Layout(root)
-    data_dir.refuse_foreign(layout)
+    data_dir.reject_foreign(layout)
     with suppress(MissingDraft):
         recover(layout)
     in_place, existed = data_dir.is_ours(layout), root.exists()

@@ -90,10 +90,10 @@ async def _certificate(client: Client, request: str, clock: Clock) -> bytes:
         found = await client.get(CERTIFICATE_SIGNING_REQUEST, request)
         if certificate := (found.get("status") or {}).get("certificate"):
             return base64.b64decode(certificate)
-        for refusal in ("Denied", "Failed"):
-            if condition := condition_of(found, refusal):
+        for rejection in ("Denied", "Failed"):
+            if condition := condition_of(found, rejection):
                 error = NodeIsAlive if condition.get("reason") == NODE_IS_ALIVE else CommandError
-                raise error(f"the cluster did not sign the certificate: {condition.get('message') or refusal}")
+                raise error(f"the cluster did not sign the certificate: {condition.get('message') or rejection}")
         if clock.monotonic() > until_s:
             raise CommandError(
                 f"the CertificateSigningRequest {request} was not approved within {TIMEOUT_S:.0f} s. If a server or "

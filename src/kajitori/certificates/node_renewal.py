@@ -34,7 +34,7 @@ _REJOIN = "run `kajitori down` here, then the join command that `kajitori token 
 async def renew_node(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
     """Raises CommandError."""
     present = _present(layout, record)
-    _refuse_ended(present.client, clock.now())
+    _reject_ended(present.client, clock.now())
     try:
         client = HttpClient(read_kubeconfig(layout.identity(record.joined_as)), clock)
     except KubeconfigError as error:
@@ -97,7 +97,7 @@ def _present(layout: Layout, record: ClusterRecord) -> Identity:
     return Identity((layout.pki / "ca.crt").read_bytes(), client, serving, read_servers(layout.servers))
 
 
-def _refuse_ended(pair: Pair, now_s: float) -> None:
+def _reject_ended(pair: Pair, now_s: float) -> None:
     """Raises CommandError if nobody can renew the certificate any more."""
     ends = x509.load_pem_x509_certificate(pair.certificate).not_valid_after_utc
     if ends.timestamp() <= now_s:

@@ -217,8 +217,8 @@ class LoadBalancerController(Controller):
     def _places(self, service: Object) -> tuple[list[str], list[tuple[str, str]]]:
         """The addresses at which all ports of a Service are free, and the reasons against others."""
         found, problems = [], []
-        if refused := [f"{name}: {entry.note}" for name, entry in annotations_in(service, Support.REJECTED)]:
-            return [], [("UnsupportedAnnotation", refused[0])]
+        if rejected := [f"{name}: {entry.note}" for name, entry in annotations_in(service, Support.REJECTED)]:
+            return [], [("UnsupportedAnnotation", rejected[0])]
         candidates, wanted = self._machines(service), _requested(service)
         if chosen := [each for each in candidates if ip_address(each.address) == wanted]:
             candidates = chosen

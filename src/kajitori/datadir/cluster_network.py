@@ -28,12 +28,12 @@ def cluster_network(record: ClusterRecord) -> ClusterNetwork:
     return replace(networks[0], second=networks[1]) if len(networks) > 1 else networks[0]
 
 
-def refuse_wrong_network(before: ClusterRecord | None, after: ClusterRecord) -> None:
+def reject_wrong_network(before: ClusterRecord | None, after: ClusterRecord) -> None:
     """Raises CommandError for invalid or overlapping ranges, and for others than an existing cluster has."""
     for network in cluster_network(after).by_family:
         _check(NODES, network.node_cidr, NODE_BITS[network.family])
         _check(SERVICES, network.service_cidr, SERVICE_BITS[network.family])
-        _refuse_overlap({PODS: network.pod_cidr, SERVICES: network.service_cidr, NODES: network.node_cidr})
+        _reject_overlap({PODS: network.pod_cidr, SERVICES: network.service_cidr, NODES: network.node_cidr})
     if before is None:
         return
     wanted = _texts(after)
@@ -45,7 +45,7 @@ def refuse_wrong_network(before: ClusterRecord | None, after: ClusterRecord) -> 
             )
 
 
-def refuse_missing_family(record: ClusterRecord, settings: Path = Path("/proc/sys/net/ipv6")) -> None:
+def reject_missing_family(record: ClusterRecord, settings: Path = Path("/proc/sys/net/ipv6")) -> None:
     """Raises CommandError when the cluster needs IPv6 and this machine's kernel has none."""
     if 6 in cluster_network(record).families and not settings.exists():
         raise CommandError(
@@ -54,7 +54,7 @@ def refuse_missing_family(record: ClusterRecord, settings: Path = Path("/proc/sy
         )
 
 
-def _refuse_overlap(ranges: Mapping[str, str]) -> None:
+def _reject_overlap(ranges: Mapping[str, str]) -> None:
     for option, text in ranges.items():
         for other, taken in ranges.items():
             if option < other and ip_network(text).overlaps(ip_network(taken)):

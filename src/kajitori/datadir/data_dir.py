@@ -47,7 +47,7 @@ def has_run(layout: Layout) -> bool:
     return layout.store.exists() or layout.etcd.data.exists() or bool(layout.node_folders())
 
 
-def refuse_foreign(layout: Layout) -> None:
+def reject_foreign(layout: Layout) -> None:
     """Raises CommandError for a directory with files of other programs. Volumes of an earlier cluster may be there."""
     found = entries(layout)
     if layout.volumes.is_dir() and all(path.name.startswith(_OF_VOLUMES) for path in volume_directories(layout)):
@@ -62,7 +62,7 @@ def refuse_foreign(layout: Layout) -> None:
         )
 
 
-def refuse_unmountable(layout: Layout) -> None:
+def reject_unmountable(layout: Layout) -> None:
     """Raises CommandError for a path under which no container's file system can be mounted."""
     if bad := sorted(set(str(layout.root)) & set(_UNMOUNTABLE)):
         raise CommandError(

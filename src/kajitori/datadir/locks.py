@@ -72,7 +72,7 @@ def lock_host(layout: Layout) -> int:
     return taken
 
 
-def refuse_taken_host() -> None:
+def reject_taken_host() -> None:
     """Raises CommandError while another cluster's nodes run here; takes no lock."""
     if holder := _holder(HOST_LOCK):
         raise _host_is_taken(holder)

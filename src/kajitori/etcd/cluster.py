@@ -60,7 +60,7 @@ async def member_names(layout: Layout, clock: Clock) -> tuple[str, ...]:
         return tuple(member.name for member in await cluster.members() if member.name)
 
 
-async def refuse_clone(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
+async def reject_clone(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
     """Raises CommandError when this server's disk is a copy of that of a server that lives: two members with one
     identity would lose writes. Only a machine whose address has changed can have such a copy."""
     address, before = member_address(record), ""
@@ -77,7 +77,7 @@ async def refuse_clone(layout: Layout, record: ClusterRecord, clock: Clock) -> N
     replace_file(layout.etcd.address, address.encode())
 
 
-async def refuse_superseded(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
+async def reject_superseded(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
     """Raises CommandError when another server runs the cluster without this one's member, as after a restore. Two
     members with old data could otherwise form a quorum of their own."""
     if not (layout.etcd.data / "member").exists():

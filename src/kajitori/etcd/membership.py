@@ -19,7 +19,7 @@ from kajitori.etcd.member import (
     remember_members,
 )
 from kajitori.etcd.temporary_member import brief_member
-from kajitori.etcd.versions import installed_version, refuse_incompatible
+from kajitori.etcd.versions import installed_version, reject_incompatible
 from kajitori.kit.clock import Clock
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus
 from kajitori.storage.interface import OutcomeUnknown, StorageError
@@ -34,7 +34,7 @@ async def take_part(layout: Layout, record: ClusterRecord, clock: Clock, others:
     async with cluster_at(layout, clock, others) as cluster:
         present = await cluster.members()
         versions = [status.version for status in await cluster.statuses(present)]
-        refuse_incompatible(await asyncio.to_thread(installed_version), versions)
+        reject_incompatible(await asyncio.to_thread(installed_version), versions)
         for member in present:
             if member.name == name or own_url in member.peer_urls:
                 await _remove_dead(cluster, member)

@@ -9,7 +9,7 @@ from typing import Any
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord, require_record
-from kajitori.etcd.cluster import refuse_clone, refuse_superseded
+from kajitori.etcd.cluster import reject_clone, reject_superseded
 from kajitori.etcd.member import CLIENT_PORT, LOOPBACK, METRICS_PORT, member_address, member_name, peer_url, program
 from kajitori.etcd.trust import note_trusted, turn_to_restart
 from kajitori.host.processes import is_part, process_end, read_state, stop_limit_s
@@ -96,8 +96,8 @@ async def run_etcd(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run etcd until `stopping` is set. Raises CommandError with the reason when it ends by itself."""
     layout = Layout(options.data_dir)
     record = require_record(layout)
-    await refuse_clone(layout, record, SystemClock())
-    await refuse_superseded(layout, record, SystemClock())
+    await reject_clone(layout, record, SystemClock())
+    await reject_superseded(layout, record, SystemClock())
     while await _run_once(layout, record, stopping):
         logger.info("restarting etcd, because a CA that it trusted was removed")
 

@@ -16,7 +16,7 @@ def installed_version() -> str:
     return printed.partition("\n")[0]
 
 
-def refuse_incompatible(own: str, others: Iterable[str]) -> None:
+def reject_incompatible(own: str, others: Iterable[str]) -> None:
     """A cluster has the minor version of its oldest member. A new member must have that or the next one. Unknown
     versions are left to etcd. Raises CommandError."""
     mine, cluster = _release(own), min(filter(None, map(_release, others)), default=None)

@@ -82,7 +82,7 @@ def _etcd(data_dir: Path) -> list[Finding]:
     return [_program("etcd", ("etcd", "--version"), ETCD_MIN, "etcd-server")]
 
 
-def refuse_missing(data_dir: Path) -> None:
+def reject_missing(data_dir: Path) -> None:
     """Raises CommandError when something keeps nodes from running here."""
     if bad := [finding for finding in node_findings(data_dir, only_fatal=True) if finding.fatal]:
         lines = "\n".join(f"  {finding.name}: {finding.found}; {finding.remedy}" for finding in bad)

@@ -79,7 +79,7 @@ class Service:
     def installed(self) -> bool:
         return self._path.exists()
 
-    def refuse_impossible(self) -> None:
+    def reject_impossible(self) -> None:
         """Raises CommandError where no service can be installed."""
         if not self._booted.is_dir():
             raise CommandError(

@@ -19,7 +19,7 @@ class Reread(Generic[T]):
         self._files = tuple(files)
         self._make = make
         self._seen = self._state()
-        self._refused: object = None
+        self._rejected: object = None
         self._value = make()
 
     def current(self) -> T:
@@ -29,8 +29,8 @@ class Reread(Generic[T]):
             try:
                 self._value = self._make()
             except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
-                if state != self._refused:
-                    self._refused = state
+                if state != self._rejected:
+                    self._rejected = state
                     names = ", ".join(map(str, self._files))
                     log.warning("cannot use %s yet; keeping the previous content: %s", names, error)
             else:

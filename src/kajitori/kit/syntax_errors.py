@@ -18,7 +18,7 @@ _DIGITS = b"0123456789"
 _LITERALS = {ord("t"): b"true", ord("f"): b"false", ord("n"): b"null"}
 
 
-class _Refused(Exception):
+class _Rejected(Exception):
     """Its message is Go's."""
 
 
@@ -26,7 +26,7 @@ def json_error(text: bytes) -> str:
     """The error message of encoding/json; "" when it finds nothing wrong in the first 100,000 tokens."""
     try:
         _scan(text)
-    except _Refused as error:
+    except _Rejected as error:
         return str(error)
     return ""
 
@@ -53,7 +53,7 @@ def _scan(text: bytes) -> None:
         if at == len(text):
             if expect == AFTER and not inside:
                 return
-            raise _Refused(_END)
+            raise _Rejected(_END)
         if expect in (VALUE, FIRST_VALUE) and text[at] not in b"{[]":
             at, expect = _scalar(text, at), AFTER
         elif expect in (KEY, FIRST_KEY) and text[at] == ord('"'):
@@ -67,7 +67,7 @@ def _punctuation(char: int, expect: int, inside: list[int]) -> int:
     opened or closed."""
     if expect in (VALUE, FIRST_VALUE) and char in b"{[":
         if len(inside) >= _DEPTH_MAX:
-            raise _Refused("exceeded max depth")
+            raise _Rejected("exceeded max depth")
         inside.append(char)
         return FIRST_KEY if char == ord("{") else FIRST_VALUE
     if expect == COLON and char == ord(":"):
@@ -148,13 +148,13 @@ def _past_digits(text: bytes, at: int) -> int:
 
 def _expect(text: bytes, at: int, allowed: bytes, where: str) -> None:
     if at >= len(text):
-        raise _Refused(_END)
+        raise _Rejected(_END)
     if text[at] not in allowed:
         raise _invalid(text[at], where)
 
 
-def _invalid(char: int, where: str) -> _Refused:
-    return _Refused(f"invalid character {_quote(char)} {where}")
+def _invalid(char: int, where: str) -> _Rejected:
+    return _Rejected(f"invalid character {_quote(char)} {where}")
 
 
 _ESCAPES = {7: r"\a", 8: r"\b", 9: r"\t", 10: r"\n", 11: r"\v", 12: r"\f", 13: r"\r", 39: r"\'", 92: r"\\"}

@@ -22,9 +22,9 @@ from kajitori.kubelet.csi.plugin import CsiPlugin
 from kajitori.kubelet.devices.manager import DeviceManager
 from kajitori.kubelet.images.loaded import find_loaded
 from kajitori.kubelet.images.puller import Copy, Images
-from kajitori.kubelet.metrics import AgentFigures, rejection
+from kajitori.kubelet.metrics import AgentFigures, rejection_labels
 from kajitori.kubelet.node.document import allocatable, pods_limits
-from kajitori.kubelet.node.eviction import refusal_under
+from kajitori.kubelet.node.eviction import rejection_under
 from kajitori.kubelet.node.housekeeping import Housekeeping
 from kajitori.kubelet.node.logind import Logind
 from kajitori.kubelet.node.machine import Machine, read_machine
@@ -34,12 +34,12 @@ from kajitori.kubelet.node.preemption import MESSAGE, REASON, to_push_out
 from kajitori.kubelet.node.registration import NodeRegistration
 from kajitori.kubelet.node.resizes import Resizes
 from kajitori.kubelet.node.runtime_changes import RuntimeChanges
-from kajitori.kubelet.node.shutdown import REFUSAL, SHUTTING_DOWN, Shutdown
+from kajitori.kubelet.node.shutdown import REJECTION, SHUTTING_DOWN, Shutdown
 from kajitori.kubelet.node.volume_reconciler import VolumeReconciler
 from kajitori.kubelet.plugins.interface import CSI_PLUGIN, DEVICE_PLUGIN, DRA_PLUGIN
 from kajitori.kubelet.plugins.root import make_directories, share_root
 from kajitori.kubelet.plugins.watcher import PluginWatcher
-from kajitori.kubelet.pods.admission import AFFINITY, HostFeatures, refusal
+from kajitori.kubelet.pods.admission import AFFINITY, HostFeatures, rejection
 from kajitori.kubelet.pods.context import Guard, NodeContext
 from kajitori.kubelet.pods.dns import read_host_dns
 from kajitori.kubelet.pods.log_links import settle_logs
@@ -285,29 +285,29 @@ class Kubelet:
         worker = self.workers[uid] = PodWorker(self._context, pod, self._changes.know)
         self._resizes.recall(worker)
         try:
-            refused = self._refusal(pod, self._node_as_seen()) if self._is_new(pod) else None
+            rejected = self._rejection(pod, self._node_as_seen()) if self._is_new(pod) else None
         except Exception as error:
             logger.exception("cannot check whether pod %s/%s fits on this node", namespace_of(pod), name_of(pod))
-            refused = ("UnexpectedAdmissionError", f"{type(error).__name__}: {error}")
+            rejected = ("UnexpectedAdmissionError", f"{type(error).__name__}: {error}")
         self._share_again()
-        is_certain = refused is None or refused[0] != AFFINITY
-        if is_certain and (leaving := self._to_push_out(pod, refused)):
+        is_certain = rejected is None or rejected[0] != AFFINITY
+        if is_certain and (leaving := self._to_push_out(pod, rejected)):
             work = self._make_room(worker, pod, leaving)
         else:
             if is_certain:
-                self._admit(worker, refused)
+                self._admit(worker, rejected)
             work = worker.run() if is_certain else self._readmit(worker, pod)
         task = self._tasks[uid] = asyncio.get_running_loop().create_task(work, name=f"pod {uid}")
         task.add_done_callback(lambda done: self._worker_ended(uid, done))
         return worker
 
-    def _admit(self, worker: PodWorker, refused: tuple[str, str] | None) -> None:
-        if refused is None:
+    def _admit(self, worker: PodWorker, rejected: tuple[str, str] | None) -> None:
+        if rejected is None:
             worker.state.admitted = True
             return
-        self.figures.rejections.add(rejection(refused[0]))
-        worker.refuse(*refused)
-        worker.record_event("Warning", *refused)
+        self.figures.rejections.add(rejection_labels(rejected[0]))
+        worker.reject(*rejected)
+        worker.record_event("Warning", *rejected)
 
     def _is_new(self, pod: Object) -> bool:
         """Whether no node agent has seen the pod yet. A pod seen before is taken on again without a check."""
@@ -320,7 +320,7 @@ class Kubelet:
             node: Object | None = await self._client.get(NODE, self.config.node_name)
         except (StatusError, Disconnected):
             node = self._node_as_seen()
-        self._admit(worker, self._refusal(pod, node))
+        self._admit(worker, self._rejection(pod, node))
         await worker.run()
 
     def _node_as_seen(self) -> Object | None:
@@ -349,18 +349,18 @@ class Kubelet:
         self._registration.problem = SHUTTING_DOWN if begins else ""
         self._registration.changed()
 
-    def _refusal(self, pod: Object, node: Object | None) -> tuple[str, str] | None:
+    def _rejection(self, pod: Object, node: Object | None) -> tuple[str, str] | None:
         if self._registration is not None and self._registration.problem:
-            return REFUSAL
-        if self._housekeeping is not None and (why := refusal_under(self._housekeeping.pressure, pod)):
+            return REJECTION
+        if self._housekeeping is not None and (why := rejection_under(self._housekeeping.pressure, pod)):
             return why
-        return self._refusal_beside(pod, list(self._admitted_pods()), node)
+        return self._rejection_beside(pod, list(self._admitted_pods()), node)
 
-    def _refusal_beside(self, pod: Object, others: Sequence[Object], node: Object | None) -> tuple[str, str] | None:
+    def _rejection_beside(self, pod: Object, others: Sequence[Object], node: Object | None) -> tuple[str, str] | None:
         assert self._context is not None
         # Others may have added resources to the Node; for those that this agent measures, its own values count.
         told = ((node or {}).get("status") or {}).get("allocatable") or {}
-        return refusal(pod, others, {**told, **self._context.allocatable}, node, self._abilities)
+        return rejection(pod, others, {**told, **self._context.allocatable}, node, self._abilities)
 
     def _admitted_pods(self) -> Iterator[Object]:
         """The pods that hold resources of the node."""
@@ -370,13 +370,13 @@ class Kubelet:
         assert self._context is not None
         return self._context.allocatable
 
-    def _to_push_out(self, pod: Object, refused: tuple[str, str] | None) -> list[Object]:
+    def _to_push_out(self, pod: Object, rejected: tuple[str, str] | None) -> list[Object]:
         """The pods that must leave so that a critical pod fits; none for other pods."""
-        if refused is None or not refused[0].startswith("OutOf"):
+        if rejected is None or not rejected[0].startswith("OutOf"):
             return []
         node = self._node_as_seen()
         return to_push_out(
-            pod, list(self._admitted_pods()), lambda others: self._refusal_beside(pod, others, node) is None
+            pod, list(self._admitted_pods()), lambda others: self._rejection_beside(pod, others, node) is None
         )
 
     async def _make_room(self, worker: PodWorker, pod: Object, leaving: list[Object]) -> None:
@@ -384,7 +384,7 @@ class Kubelet:
         others = self._push_out(leaving)
         while any(not other.state.torn_down for other in others if other.state.uid in self.workers):
             await self._clock.sleep(CAPACITY_POLL_S)
-        self._admit(worker, self._refusal(pod, self._node_as_seen()))
+        self._admit(worker, self._rejection(pod, self._node_as_seen()))
         await worker.run()
 
     def _push_out(self, leaving: Iterable[Object]) -> list[PodWorker]:

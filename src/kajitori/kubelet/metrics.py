@@ -38,7 +38,7 @@ REJECTIONS = frozenset(
 """Reasons that are counted by name. All others are combined, because there may be any number of them."""
 
 
-def rejection(reason: str) -> str:
+def rejection_labels(reason: str) -> str:
     if reason in REJECTIONS:
         return reason
     return "OutOfExtendedResources" if reason.startswith("OutOf") else "Other"

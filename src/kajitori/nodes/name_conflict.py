@@ -31,7 +31,7 @@ def is_elsewhere(node: Object, address: str) -> bool:
     return has_other_id or bool(address and known and address not in known)
 
 
-async def refuse_namesake(client: Client, name: str, address: str, clock: Clock) -> None:
+async def reject_namesake(client: Client, name: str, address: str, clock: Clock) -> None:
     """Raises CommandError while another machine lives that is this node: both would run all its pods. It lives if it
     renews the node's lease; that of a restored cluster only looks new."""
     try:

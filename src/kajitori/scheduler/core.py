@@ -153,7 +153,7 @@ class SchedulingCore(SchedulerState):
         elif attempt.node:
             self.placements.end_nomination(pod.uid)
         else:
-            self.queue.failed(pod, decision.wakes_on, decision.refused_by, for_all=for_all)
+            self.queue.failed(pod, decision.wakes_on, decision.rejected_by, for_all=for_all)
             if nominated:
                 attempt.displaced = self.placements.displace(pod, nominated)
                 self.placements.nominate(pod, nominated, attempt.remedy.victims)

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 import numpy as np
 
 from kajitori.scheduler.extender import ExtenderResults
-from kajitori.scheduler.feasibility.filtering import Filters, Refused, Verdict, unschedulable
+from kajitori.scheduler.feasibility.filtering import Filters, Rejected, Verdict, unschedulable
 from kajitori.scheduler.framework import (
     Bind,
     Change,
@@ -147,8 +147,8 @@ class Profile:
             return Decision(message="no nodes available to schedule pods", wakes_on=Change.NODE)
         try:
             verdict = self.judge(pod, cluster, prefers_nominated=opinions is None)
-        except Refused as refusal:
-            return _outright(refusal, len(nodes))
+        except Rejected as rejection:
+            return _outright(rejection, len(nodes))
         lap("Filter")
         if opinions is not None:
             verdict.heed(opinions, nodes)
@@ -171,7 +171,7 @@ class Profile:
         return Decision(ranking.nodes[0], feasible=feasible, rejections=verdict.rejections(), ranking=ranking)
 
     def judge(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:
-        """Begin an attempt: apply every filter to every node. Raises Refused and PluginError."""
+        """Begin an attempt: apply every filter to every node. Raises Rejected and PluginError."""
         pod.state = {}
         return self.filtering.run(pod, cluster, prefers_nominated=prefers_nominated)
 
@@ -179,7 +179,7 @@ class Profile:
         """Names of the nodes that every filter accepts."""
         try:
             feasible = self.judge(pod, cluster).feasible
-        except Refused:
+        except Rejected:
             return []
         return [cluster.nodes.names[row] for row in np.flatnonzero(feasible).tolist()]
 
@@ -191,7 +191,7 @@ class Profile:
         """The reasons of the first filter that rejects one node."""
         return next((reasons for _, reasons in self.filtering.rejecting(pod, row, cluster)), Counter())
 
-    def remedy(self, pod: PodView, refusal: Decision, cluster: Cluster, rng: random.Random) -> Remedy:
+    def remedy(self, pod: PodView, rejection: Decision, cluster: Cluster, rng: random.Random) -> Remedy:
         """A way to free capacity for a pod that the decision rejected."""
         if not len(cluster.nodes):
             return Remedy(node="")
@@ -199,7 +199,7 @@ class Profile:
         node: str | None = None
         for plugin in self.of(PostFilter):
             try:
-                found = plugin.remedy(pod, refusal, cluster, self, rng)
+                found = plugin.remedy(pod, rejection, cluster, self, rng)
             except Exception as error:
                 raise PluginError("PostFilter", plugin, error) from error
             if found.node or found.final or found.action:
@@ -209,14 +209,14 @@ class Profile:
         return Remedy(", ".join(filter(None, messages)), node)
 
 
-def _outright(refusal: Refused, nodes: int) -> Decision:
-    plugin = refusal.plugin
+def _outright(rejection: Rejected, nodes: int) -> Decision:
+    plugin = rejection.plugin
     return Decision(
-        message=f"0/{nodes} nodes are available: {refusal.why}.",
+        message=f"0/{nodes} nodes are available: {rejection.why}.",
         plugins=frozenset({plugin.name}),
         wakes_on=plugin.wakes_on,
-        refused_by=(plugin,),
+        rejected_by=(plugin,),
         outright=True,
-        unasked=frozenset(each.name for each in refusal.unasked),
-        rejections=(Rejection(plugin.name, nodes, {refusal.why: nodes}),),
+        unasked=frozenset(each.name for each in rejection.unasked),
+        rejections=(Rejection(plugin.name, nodes, {rejection.why: nodes}),),
     )

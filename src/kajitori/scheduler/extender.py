@@ -56,7 +56,7 @@ class ExtenderResults:
     """The extenders' responses about the nodes that the plugins left."""
 
     kept: list[str]
-    refused: dict[str, str] = field(default_factory=dict)
+    rejected: dict[str, str] = field(default_factory=dict)
     """Maps a rejected node to the reason."""
     hopeless: dict[str, str] = field(default_factory=dict)
     """The same for nodes that stay infeasible even when pods leave."""
@@ -89,7 +89,7 @@ class Extender:
                 "which is not found in the input node list"
             )
         opinions.kept = list(kept)
-        opinions.refused |= answer.get("failednodes") or {}
+        opinions.rejected |= answer.get("failednodes") or {}
         opinions.hopeless |= answer.get("failedandunresolvablenodes") or {}
 
     async def prioritize(self, pod: PodView, nodes: Sequence[str], handle: Handle) -> dict[str, float]:

@@ -5,7 +5,7 @@ Filter, PostFilter (when no node is left), Score, Reserve, Permit, PreBind, Bind
 
 class OnlyGreen(Filter):
     name = "OnlyGreen"
-    refusal = "node(s) weren't green"
+    rejection = "node(s) weren't green"
 
     def filter(self, pod, cluster):
         nodes = cluster.nodes
@@ -138,9 +138,9 @@ class Filter(Plugin):
         """The reasons why that node was rejected."""
         return [self.refusal]
 
-    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
+    def reasons(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Counter[str]:
         """How many of the rejected nodes were rejected for each reason."""
-        rows = np.flatnonzero(refused)
+        rows = np.flatnonzero(rejected)
         if type(self).reason is Filter.reason:
             return Counter({self.refusal: len(rows)})
         return Counter(reason for row in rows.tolist() for reason in self.reason(pod, row, cluster))
@@ -156,9 +156,9 @@ class Filter(Plugin):
         """
         return None
 
-    def helped_by_preemption(self, pod: PodView, refused: Mask, cluster: Cluster) -> Mask:
+    def helped_by_preemption(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Mask:
         """The rejected nodes that may become feasible when pods leave."""
-        return refused if self.yields_to_preemption else np.zeros_like(refused)
+        return rejected if self.yields_to_preemption else np.zeros_like(rejected)
 
 
 class NodeFilter(Filter):
@@ -196,10 +196,10 @@ def passes_now(plugin: Filter, pod: PodView, event: Event, cluster: Cluster) -> 
     return mask is None or bool(mask[row])
 
 
-def first_reasons(refused: Mask, allowed: Iterable[tuple[str, Mask]], otherwise: str) -> Counter[str]:
+def first_reasons(rejected: Mask, allowed: Iterable[tuple[str, Mask]], otherwise: str) -> Counter[str]:
     """Counts rejected nodes by the first reason that applies; each reason comes with a mask of the nodes it accepts."""
     found: Counter[str] = Counter()
-    left = refused
+    left = rejected
     for reason, mask in allowed:
         found[reason] += int(np.count_nonzero(left & ~mask))
         left = left & mask
@@ -227,7 +227,7 @@ class Decision:
     """Changes that make another attempt worthwhile."""
     preemptible: tuple[int, ...] = ()
     """Rows of nodes that may become feasible when pods leave."""
-    refused_by: tuple[Filter, ...] = field(default=(), compare=False, repr=False)
+    rejected_by: tuple[Filter, ...] = field(default=(), compare=False, repr=False)
     """The plugins of `plugins`, as objects."""
     victims: Mapping[str, tuple[Sequence[str], int]] | None = field(default=None, compare=False, repr=False)
     """The victims that extenders chose from `preemption.proposals`, if they were asked."""
@@ -275,7 +275,7 @@ class PostFilter(Plugin):
     """Looks for a way to free capacity when no node is feasible."""
 
     def remedy(
-        self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
+        self, pod: PodView, rejection: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
         """The first remedy that names a node counts. Changes made to the cluster for trial must be undone."""
         raise NotImplementedError

@@ -104,7 +104,7 @@ class SchedulerMetrics:
         yield self._preemptions.family
         yield self._victims.family
         yield Family("scheduler_pending_pods", "gauge", "Pending pods by queue.", self._pending)
-        yield Family("scheduler_unschedulable_pods", "gauge", "Pods that each plugin rejected.", self._refused)
+        yield Family("scheduler_unschedulable_pods", "gauge", "Pods that each plugin rejected.", self._rejected)
         yield Family("scheduler_cache_size", "gauge", "Nodes and pods in the scheduler's cache.", self._known)
         help_ = "Pods added to each queue, by event."
         yield Family("scheduler_queue_incoming_pods_total", "counter", help_, self._incoming)
@@ -114,8 +114,8 @@ class SchedulerMetrics:
     def _pending(self) -> list[Sample]:
         return [({"queue": queue}, count) for queue, count in self._queue.pending().items()]
 
-    def _refused(self) -> list[Sample]:
-        return [({"plugin": n, "profile": profile}, c) for (n, profile), c in self._queue.refusing().items()]
+    def _rejected(self) -> list[Sample]:
+        return [({"plugin": n, "profile": profile}, c) for (n, profile), c in self._queue.rejecting().items()]
 
     def _incoming(self) -> list[Sample]:
         return [({"queue": queue, "event": event}, count) for (queue, event), count in self._queue.incoming.items()]

@@ -81,4 +81,6 @@ def _wake_one(failed: Sequence[Attempt], pods: Sequence[PodView]) -> None:
             attempt.decision = replace(attempt.decision, wakes_on=Change.OTHER)
     # If the pods differ, an event that helps another one may free the node that this one needs.
     uniform = len({(pod.requests_key, pod.node_rules, pod.tolerations_key) for pod in pods}) == 1
-    first.decision = replace(first.decision, wakes_on=wakes_on, refused_by=first.decision.refused_by if uniform else ())
+    first.decision = replace(
+        first.decision, wakes_on=wakes_on, rejected_by=first.decision.rejected_by if uniform else ()
+    )

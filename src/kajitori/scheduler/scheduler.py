@@ -169,8 +169,8 @@ class Scheduler:
             opinions = await consult(extenders, pod, nodes, self._handle)
             if not opinions.kept and any(extender.settings.preempt_verb for extender in extenders):
                 rng = profile.tie_break.generator(pod)
-                refusal = profile.decide(pod, self._cluster, rng, opinions)
-                if found := proposals(pod, refusal, self._cluster, profile, rng):
+                rejection = profile.decide(pod, self._cluster, rng, opinions)
+                if found := proposals(pod, rejection, self._cluster, profile, rng):
                     opinions.victims = await review(extenders, pod, found)
         except Exception as error:  # an error of an extender or a plugin concerns this pod alone
             logger.info("failed to schedule pod %s/%s: %s", pod.namespace, pod.name, error)

@@ -26,12 +26,12 @@ class Guard:
         self._reviews = Reviews(client, clock)
         self._open_paths = open_paths
 
-    async def refusal(self, request: Request, certificate: Mapping[str, Any] | None) -> Answer | None:
+    async def rejection(self, request: Request, certificate: Mapping[str, Any] | None) -> Answer | None:
         """None when the request may proceed; `certificate` is what `getpeercert` gives."""
         try:
             await self._admit(request, certificate)
         except StatusError as error:
-            return refused(error)
+            return rejected(error)
         return None
 
     async def _admit(self, request: Request, certificate: Mapping[str, Any] | None) -> None:
@@ -65,7 +65,7 @@ class Guard:
         return caller
 
 
-def refused(error: StatusError) -> Answer:
+def rejected(error: StatusError) -> Answer:
     """The error in the form in which the API server sends it."""
     body = json.dumps(error.status()).encode()
     return Answer(body, "application/json", HTTPStatus(error.status_code), {"X-Content-Type-Options": "nosniff"})

@@ -22,7 +22,7 @@ from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Answer, Request, read_request, send_answer
 from kajitori.kit.http_parser import BadMessage
 from kajitori.serving.about import About
-from kajitori.serving.guard import Guard, refused
+from kajitori.serving.guard import Guard, rejected
 
 log = logging.getLogger(__name__)
 
@@ -101,8 +101,8 @@ class StatusPort:
             return
         if request is not None:
             peer = writer.get_extra_info("ssl_object")
-            refusal = await self._guard.refusal(request, peer and peer.getpeercert()) if self._guard else None
-            await send_answer(writer, refusal or await self.answer(request))
+            rejection = await self._guard.rejection(request, peer and peer.getpeercert()) if self._guard else None
+            await send_answer(writer, rejection or await self.answer(request))
 
     async def answer(self, request: Request) -> Answer:
         """The response to a request that has been allowed."""
@@ -124,7 +124,7 @@ def status_page(about: About, request: Request) -> Answer | None:
     try:
         found = about.answer(request.path, request.header("accept"))
     except StatusError as error:
-        return refused(error)
+        return rejected(error)
     if found is None:
         return None
     answer, warning = found

@@ -63,7 +63,7 @@ class AnswerLives:
 
     known_s: float = 10.0
     allowed_s: float = 10.0
-    refused_s: float = 10.0
+    rejected_s: float = 10.0
 
 
 class Reviews:
@@ -83,7 +83,7 @@ class Reviews:
             return known[0]
         status = await self._reviewed(TOKEN_REVIEW, {"token": token})
         caller = _caller(status.get("user") or {}) if status.get("authenticated") else None
-        self._callers.put(key, caller, now_s + (self._lives.known_s if caller else self._lives.refused_s))
+        self._callers.put(key, caller, now_s + (self._lives.known_s if caller else self._lives.rejected_s))
         return caller
 
     async def allows(self, caller: Caller, **attributes: Object) -> bool:
@@ -94,7 +94,7 @@ class Reviews:
         if (known := self._verdicts.get(key, now_s)) is not None:
             return known[0]
         allowed = bool((await self._reviewed(SUBJECT_ACCESS_REVIEW, spec)).get("allowed"))
-        self._verdicts.put(key, allowed, now_s + (self._lives.allowed_s if allowed else self._lives.refused_s))
+        self._verdicts.put(key, allowed, now_s + (self._lives.allowed_s if allowed else self._lives.rejected_s))
         return allowed
 
     async def _reviewed(self, resource: Resource, spec: Object) -> Object:

@@ -38,7 +38,7 @@ class PodInputs(NamedTuple):
     pod_ip: str
     behaviour: Behaviour = DEFAULT
     missing: Missing = NOTHING
-    resize_refusal: tuple[str, str] | None = None
+    resize_rejection: tuple[str, str] | None = None
     """The reason and the message, if the node has no room for the resources in the spec."""
 
 
@@ -54,7 +54,7 @@ def next_status(pod: Object, around: PodInputs, now_s: float) -> Next:
     if is_terminal(pod):
         return Next({})
     old = pod.get("status") or {}
-    turn = Turn(pod, around.behaviour, around.missing, now_s, resizes=around.resize_refusal is None)
+    turn = Turn(pod, around.behaviour, around.missing, now_s, resizes=around.resize_rejection is None)
     inits, mains, extras = groups = [_containers(turn, field) for field in _LISTS]
     began_s = parse_timestamp(old["startTime"]) if old.get("startTime") else now_s
     deadline_s = pod["spec"].get("activeDeadlineSeconds")
@@ -167,8 +167,8 @@ def _conditions(
         "ContainersReady": containers,
         "PodScheduled": true,
     }
-    if around.resize_refusal is not None and phase not in TERMINAL:
-        found[RESIZE_PENDING] = (True, *around.resize_refusal)
+    if around.resize_rejection is not None and phase not in TERMINAL:
+        found[RESIZE_PENDING] = (True, *around.resize_rejection)
     return found
 
 

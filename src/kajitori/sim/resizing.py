@@ -19,7 +19,7 @@ def allocated(pod: Object) -> Object:
     return pod | {"spec": spec}
 
 
-def refusal(pod: Object, node: Object, neighbours: Iterable[Object]) -> tuple[str, str] | None:
+def rejection(pod: Object, node: Object, neighbours: Iterable[Object]) -> tuple[str, str] | None:
     """The reason and message of the condition PodResizePending; None if the pod asks for no more than it can get."""
     wanted, have = pod_requests(pod), pod_requests(allocated(pod))
     grown = [name for name in ("cpu", "memory") if wanted.get(name, 0) > have.get(name, 0)]

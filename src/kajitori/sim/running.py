@@ -144,7 +144,7 @@ class SimulatedPods:
         if not (leaves and self._record is None and behaviour is DEFAULT and not pod["metadata"].get("finalizers")):
             around = PodInputs(node_address(self._numbers[node_name(pod)]), self._address(pod), behaviour)
             if not leaves and not is_terminal(pod):
-                around = around._replace(missing=await self._missing(pod), resize_refusal=self._resize_refusal(pod))
+                around = around._replace(missing=await self._missing(pod), resize_rejection=self._resize_rejection(pod))
             if await self._report(key, pod, around) not in TERMINAL:
                 return
         if leaves and not is_settled(pod):
@@ -156,7 +156,7 @@ class SimulatedPods:
         status, due_s, events = next_status(pod, around, now_s)
         if due_s is not None:
             self._queue.add_after(key, due_s - now_s)
-        is_deferred = around.resize_refusal is not None and around.resize_refusal[0] == "Deferred"
+        is_deferred = around.resize_rejection is not None and around.resize_rejection[0] == "Deferred"
         if around.missing is not references.NOTHING or is_deferred:
             polls = self._polls[uid_of(pod)] = self._polls.get(uid_of(pod), 0) + 1
             self._queue.add_after(key, _POLL.delay_s(polls))
@@ -196,13 +196,13 @@ class SimulatedPods:
         except NotFound:
             return None
 
-    def _resize_refusal(self, pod: Object) -> tuple[str, str] | None:
+    def _resize_rejection(self, pod: Object) -> tuple[str, str] | None:
         status = pod.get("status") or {}
         node = self._nodes.get(ObjectKey("", node_name(pod))) if status.get("startTime") else None
         is_changed = status.get("observedGeneration") != pod["metadata"].get("generation")
         if node is None or not (is_changed or condition_is(pod, RESIZE_PENDING)):
             return None
-        return resizing.refusal(pod, node, self.informer.by_index(BY_NODE, name_of(node)))
+        return resizing.rejection(pod, node, self.informer.by_index(BY_NODE, name_of(node)))
 
 
 def _node_of(pod: Object) -> list[str]:

@@ -160,11 +160,11 @@ def _credentials(address: EtcdAddress) -> Any:
         raise UnusableFile("the etcd connection needs a certificate and its key: specify both, or neither")
     ca, key, certificate = (_read(path) for path in (address.ca, address.key, address.certificate))
     if address.certificate:
-        _refuse_mismatch(address.certificate, address.key)
+        _reject_mismatch(address.certificate, address.key)
     return grpc.ssl_channel_credentials(ca, key, certificate)
 
 
-def _refuse_mismatch(certificate: str, key: str) -> None:
+def _reject_mismatch(certificate: str, key: str) -> None:
     """All other faults are left to gRPC. Raises UnusableFile."""
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(certificate, key, password="")

@@ -68,7 +68,7 @@ class Writes:
 
         Raises OutcomeUnknown if the outcome stays unknown, and Unavailable if nothing was written.
         """
-        patience_s, refusals, until_s = SOON_S, 0, self.clock.monotonic() + WRITE_LIMIT_S
+        patience_s, rejections, until_s = SOON_S, 0, self.clock.monotonic() + WRITE_LIMIT_S
         while True:
             self._count += 1
             attempt = _Attempt(f"{self._own}.{self._count} ".encode() + note, self._fence, self.calls.newest)
@@ -94,8 +94,8 @@ class Writes:
                     raise
                 return await self._delete_when_full(condition, change, key)
             except Unavailable:
-                refusals += 1
-                if self.calls.closed is not None or refusals >= len(self.calls.members.all):
+                rejections += 1
+                if self.calls.closed is not None or rejections >= len(self.calls.members.all):
                     raise
                 continue
             finally:

@@ -3,7 +3,7 @@
     wire = FaultyWire(ServerWire(plane.server, ADMIN), plane.virtual, random.Random(seed), Faults())
     client = WireClient(wire)
 
-Requests are slow, refused, or carried out without an answer; watches lag, break off, and find that their revision has
+Requests are slow, rejected, or carried out without an answer; watches lag, break off, and find that their revision has
 expired. All of this happens in real clusters: a client that reacts as the API conventions say reaches the right state.
 """
 
@@ -33,10 +33,10 @@ from kajitori.kit.clock import Clock
 class Faults:
     """Fractions of requests or events, between 0 and 1, and maximum delays in seconds."""
 
-    refused: float = 0.02
+    rejected: float = 0.02
     """Requests that are answered with an error and not carried out."""
     conflicts: float = 0.01
-    """Changes that are refused as if another client had been faster."""
+    """Changes that are rejected as if another client had been faster."""
     unanswered: float = 0.01
     """Requests that are carried out, but whose connection breaks before the answer."""
     slow_s: float = 0.5
@@ -50,7 +50,7 @@ class Faults:
 
 
 NONE = Faults(0, 0, 0, 0, 0, 0, 0, 0)
-_REFUSALS = (InternalError, ServiceUnavailable, Timeout, TooManyRequests)
+_REJECTIONS = (InternalError, ServiceUnavailable, Timeout, TooManyRequests)
 _CHANGES = ("PUT", "PATCH")
 
 
@@ -85,8 +85,8 @@ class FaultyWire:
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
         self._asked(Asked(self._clock.now(), method, target))
         await self._wait(self.faults.slow_s)
-        if self._happens(self.faults.refused):
-            return _answer(self._rng.choice(_REFUSALS)("injected fault"))
+        if self._happens(self.faults.rejected):
+            return _answer(self._rng.choice(_REJECTIONS)("injected fault"))
         if method in _CHANGES and self._happens(self.faults.conflicts):
             return _answer(Conflict("the object has been modified"))
         answer = await self._wire.request(method, target, body, headers)
@@ -98,7 +98,7 @@ class FaultyWire:
     @asynccontextmanager
     async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
         self._asked(Asked(self._clock.now(), "WATCH", target))
-        if self._happens(self.faults.refused):
+        if self._happens(self.faults.rejected):
             raise Disconnected(f"{self.address} cannot be reached")
         if self._happens(self.faults.forgotten):
             yield Expired.code, _once(_answer(Expired("too old resource version")).body)

@@ -39,7 +39,7 @@ class FakeRuntime:
         self.found: dict[str, ContainerRecord] = {}
         self.exec_codes: dict[str, int] = {}
         """Exit codes by the first word of the command."""
-        self.refuse: dict[str, str] = {}
+        self.reject: dict[str, str] = {}
         """Maps the name of a method to the message of the error that it raises."""
         self.ends_at_once: dict[str, int] = {}
         """Maps the name of a container to its exit code, if it ends as soon as it starts."""
@@ -54,8 +54,8 @@ class FakeRuntime:
 
     def _check(self, method: str, *about: object) -> None:
         self.calls.append((method, *about))
-        if method in self.refuse:
-            raise RuntimeFailure(self.refuse[method])
+        if method in self.reject:
+            raise RuntimeFailure(self.reject[method])
 
     async def version(self) -> RuntimeVersion:
         return RuntimeVersion("containerd", "fake")
@@ -94,7 +94,7 @@ class FakeRuntime:
         self.found = {key: record for key, record in self.found.items() if record.sandbox_id != sandbox_id}
 
     async def sandboxes(self, pod_uid: str = "") -> Sequence[SandboxRecord]:
-        if "sandboxes" in self.refuse:
+        if "sandboxes" in self.reject:
             self._check("sandboxes")
         found = [box for box in self.boxes.values() if pod_uid in ("", box.uid)]
         return sorted(found, key=lambda box: box.created_s, reverse=True)

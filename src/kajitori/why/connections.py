@@ -44,7 +44,7 @@ async def explain_connection(
         for hop in (hop for hop in hops if hop not in verdicts[0]):
             reader.note(f"over {family_of(ip)}, the result differs: {hop.subject}: {hop.message}")
     for hop in verdicts[0]:
-        await _note_refusal(reader, hop, policies.get(hop.namespace) or ())
+        await _note_rejection(reader, hop, policies.get(hop.namespace) or ())
     return chain
 
 
@@ -76,7 +76,7 @@ async def _labels(reader: Reader, namespace: str) -> Mapping[str, str] | None:
     return labels_of(found) if found is not None else None
 
 
-async def _note_refusal(reader: Reader, hop: Hop, policies: Sequence[Object]) -> None:
+async def _note_rejection(reader: Reader, hop: Hop, policies: Sequence[Object]) -> None:
     """A policy that a node's kernel rejects allows nothing there."""
     for policy in policies:
         if hop.reason == "Allowed" and key_of(policy).name == hop.name:

@@ -1,4 +1,4 @@
-"""Any text either compiles or is refused, and every evaluation ends."""
+"""Any text either compiles or is rejected, and every evaluation ends."""
 
 import time
 
@@ -30,7 +30,7 @@ TEXTS = st.one_of(
 
 @settings(max_examples=200, deadline=None, derandomize=True)
 @given(TEXTS)
-def test_any_text_compiles_or_is_refused_and_evaluates_or_fails(source: str) -> None:
+def test_any_text_compiles_or_is_rejected_and_evaluates_or_fails(source: str) -> None:
     try:
         program = compile(source, ENVIRONMENT)
     except CompileError as error:
@@ -107,7 +107,7 @@ def test_patterns_take_linear_time(pattern: str) -> None:
     assert time.process_time() - begun < CPU_SECONDS_MAX
 
 
-def test_a_pattern_that_would_need_too_much_memory_is_refused() -> None:
+def test_a_pattern_that_would_need_too_much_memory_is_rejected() -> None:
     with pytest.raises(CelError):
         compile("text.matches('((a{100}){100}){100}')", ENVIRONMENT)
     program = compile("text.matches(self)", ENVIRONMENT)

@@ -131,7 +131,7 @@ def test_control_plane_imports_do_not_load_cel() -> None:
 
 
 @pytest.mark.parametrize("source", ["int('x')", "int(double('1e30'))", "string(b'\\xff')", "duration('soon')"])
-def test_constants_that_cannot_be_converted_are_refused_before_anything_is_evaluated(source: str) -> None:
+def test_constants_that_cannot_be_converted_are_rejected_before_anything_is_evaluated(source: str) -> None:
     with pytest.raises(CompileError):
         compile(source, kubernetes_environment({}))
 

@@ -312,7 +312,7 @@ def test_object_schema_without_properties_is_still_a_map(schema: Object, value: 
 
 
 def test_removing_the_last_map_entry_leaves_an_empty_map() -> None:
-    """Clients in Rust refuse null for a map."""
+    """Clients in Rust reject null for a map."""
     whole: Object = {"type": "object", "properties": {"spec": OPEN}}
     kind = Resource(group="e.x", version="v1", kind="Custom", plural="custom_rules", schema=whole)
 
@@ -408,7 +408,7 @@ def test_conflicts_are_sorted_by_manager_as_upstream():
     assert [cause["field"] for cause in caught.value.details["causes"]] == [".data.b", ".data.a"]
 
 
-def test_an_item_without_any_of_its_keys_is_refused_where_the_keys_have_no_default():
+def test_an_item_without_any_of_its_keys_is_rejected_where_the_keys_have_no_default():
     kind = PRIORITY_LEVEL_CONFIGURATION
     config = {"apiVersion": kind.api_version, "kind": kind.kind, "status": {"conditions": [{"status": "True"}]}}
     with pytest.raises(StatusError) as caught:
@@ -501,9 +501,9 @@ def test_kubectl_conflicts_only_on_fields_outside_its_last_applied_annotation() 
     update(CONFIG_MAP, created, None, "creator", T1)
     live = config_map({"annotations": {LAST_APPLIED: orjson.dumps(config_map(b="1")).decode()}}, a="1", b="1")
     update(CONFIG_MAP, live, created, "kubectl-client-side-apply", T1)
-    with pytest.raises(Conflict) as refused:
+    with pytest.raises(Conflict) as rejected:
         applied(live, config_map(a="2", b="2"), "kubectl")
-    assert refused.value.message == 'Apply failed with 1 conflict: conflict with "creator" using v1: .data.a'
+    assert rejected.value.message == 'Apply failed with 1 conflict: conflict with "creator" using v1: .data.a'
 
 
 def test_repeated_null_for_a_list_removes_the_items_that_nobody_owns() -> None:

@@ -10,7 +10,7 @@ from kajitori.api.kinds.apps import DEPLOYMENT
 from kajitori.api.kinds.core import CONFIG_MAP, NODE, PERSISTENT_VOLUME, POD, SERVICE
 from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.patch import json_patch, merge, strategic
-from kajitori.api.patch.refusals import bad_result, bad_strategic_result
+from kajitori.api.patch.rejections import bad_result, bad_strategic_result
 from kajitori.api.resource import Resource
 
 
@@ -268,7 +268,7 @@ def test_a_disruption_budgets_selector_is_replaced_as_a_whole() -> None:
     }
 
 
-def test_strategic_order_of_a_list_that_the_type_does_not_have_is_refused() -> None:
+def test_strategic_order_of_a_list_that_the_type_does_not_have_is_rejected() -> None:
     patch = {"status": {"conditions": [{"type": "A"}], "$setElementOrder/conditions": [{"type": "A"}]}}
     with pytest.raises(StatusError) as caught:
         strategic.apply({"status": {"phase": "Bound"}}, patch, PERSISTENT_VOLUME)
@@ -277,7 +277,7 @@ def test_strategic_order_of_a_list_that_the_type_does_not_have_is_refused() -> N
     )
 
 
-def test_strategic_is_refused_for_custom_resources() -> None:
+def test_strategic_is_rejected_for_custom_resources() -> None:
     custom = Resource(group="g", version="v1", kind="Foo", plural="foos", schema={"type": "object"})
     with pytest.raises(UnsupportedMediaType) as caught:
         strategic.apply({}, {}, custom)
@@ -369,7 +369,7 @@ def test_errors_quote_the_patch() -> None:
     ],
 )
 def test_inapplicable_json_patch_carries_its_detailed_reason(operation: dict[str, Any], why: str) -> None:
-    with pytest.raises(json_patch.Inapplicable) as refused:
+    with pytest.raises(json_patch.Inapplicable) as rejected:
         json_patch.apply({"a": 1, "l": [1]}, [operation])
-    assert refused.value.why == why
-    assert refused.value.message == "the server rejected our request due to an error in our request"
+    assert rejected.value.why == why
+    assert rejected.value.message == "the server rejected our request due to an error in our request"

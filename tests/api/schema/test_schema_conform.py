@@ -45,7 +45,7 @@ def pod(**container: Any) -> dict[str, Any]:
     }
 
 
-def refusal(resource: Resource, obj: dict[str, Any]) -> str:
+def rejection(resource: Resource, obj: dict[str, Any]) -> str:
     with pytest.raises(BadRequest) as caught:
         conform(resource, obj)
     prefix = f'{resource.kind} in version "{resource.version}" cannot be handled as a {resource.kind}: '
@@ -155,7 +155,7 @@ def test_unknown_fields_are_pruned_and_reported() -> None:
     ],
 )
 def test_type_errors_have_upstreams_messages(resource: Resource, obj: dict[str, Any], words: str) -> None:
-    assert refusal(resource, obj).endswith(words)
+    assert rejection(resource, obj).endswith(words)
 
 
 def test_nulls_and_optional_empties_are_dropped() -> None:
@@ -298,9 +298,9 @@ def test_custom_decoder_errors_are_reported_first() -> None:
     """Go's decoder continues after a wrong type, but not after the error of a type's own decoder."""
     schema = {"items": {"externalDocs": {"description": 1}}}
     spec = {"group": 1, "versions": [{"name": "v1", "schema": {"openAPIV3Schema": schema}}]}
-    with pytest.raises(BadRequest) as refused:
+    with pytest.raises(BadRequest) as rejected:
         conform(CUSTOM_RESOURCE_DEFINITION, {"metadata": {}, "spec": spec})
-    assert refused.value.message.endswith(
+    assert rejected.value.message.endswith(
         "json: cannot unmarshal number into Go struct field "
         "JSONSchemaProps.spec.versions.schema.openAPIV3Schema.items.externalDocs.description of type string"
     )

@@ -71,12 +71,12 @@ def test_preserve_unknown_fields_is_allowed_only_in_the_schema() -> None:
     assert message.startswith("spec.preserveUnknownFields: Invalid value: true: cannot set to true")
 
 
-@pytest.mark.parametrize(("additional", "refused"), [(True, 0), (False, 1), ({"type": "string"}, 1)])
-def test_additional_properties_beside_properties_must_be_true(additional: Any, refused: int) -> None:
+@pytest.mark.parametrize(("additional", "rejected"), [(True, 0), (False, 1), ({"type": "string"}, 1)])
+def test_additional_properties_beside_properties_must_be_true(additional: Any, rejected: int) -> None:
     inner = {"type": "object", "properties": {"a": {"type": "string"}}, "additionalProperties": additional}
     found = messages({"schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": inner}}}})
     assert [message for message in found if "mutual exclusive" in message] == found
-    assert len(found) == refused
+    assert len(found) == rejected
 
 
 def of_field(field, **spec):

@@ -1,11 +1,11 @@
-"""Changes of immutable fields are refused; errors print values as upstream's internal types do."""
+"""Changes of immutable fields are rejected; errors print values as upstream's internal types do."""
 
 import pytest
 
 from kajitori.api.kinds import apps, dynamic_resources, events, scheduling, storage
 
 
-def refused(resource, new, old):
+def rejected(resource, new, old):
     rule = resource.validate_update or resource.revalidate
     return [str(error) for error in rule(new, old)]
 
@@ -53,12 +53,12 @@ def refused(resource, new, old):
     ],
 )
 def test_change_of_an_immutable_field_is_rejected(resource, new, old, expected):
-    assert refused(resource, new, old) == [f"{expected}: field is immutable"]
+    assert rejected(resource, new, old) == [f"{expected}: field is immutable"]
 
 
 def test_allocatable_volume_count_is_mutable():
     new, old = ({"spec": {"drivers": [{"name": "d", "allocatable": {"count": count}}]}} for count in (1, 2))
-    assert refused(storage.CSI_NODE, new, old) == []
+    assert rejected(storage.CSI_NODE, new, old) == []
 
 
 def test_resource_claim_update_rejects_only_a_changed_spec():

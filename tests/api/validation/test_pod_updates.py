@@ -15,7 +15,7 @@ def pod(annotations=None, **spec):
     return {"metadata": metadata, "spec": {"containers": [{"name": "c", "image": "i"}], **spec}}
 
 
-def refused(new, old, subresource=""):
+def rejected(new, old, subresource=""):
     return [str(error) for error in core.POD.validate_update_of(subresource)(new, old)]
 
 
@@ -25,7 +25,7 @@ def near(expressions):
 
 def test_error_shows_a_diff_of_the_internal_form():
     old = pod(terminationGracePeriodSeconds=30)
-    (message,) = refused(pod(terminationGracePeriodSeconds=31), old)
+    (message,) = rejected(pod(terminationGracePeriodSeconds=31), old)
     assert message.startswith(
         "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`"
     )
@@ -54,7 +54,7 @@ def test_angle_brackets_are_escaped_in_a_diff():
 
 
 def test_absent_and_empty_fields_are_equal():
-    assert refused(pod(nodeSelector={}, hostAliases=[]), pod()) == []
+    assert rejected(pod(nodeSelector={}, hostAliases=[]), pod()) == []
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_absent_and_empty_fields_are_equal():
 )
 def test_a_gated_pod_may_be_restricted_further(spec, expected):
     gate = [{"name": "a.b/g"}]
-    found = refused(pod(schedulingGates=gate, **spec), pod(schedulingGates=gate, nodeSelector={"a": "b"}))
+    found = rejected(pod(schedulingGates=gate, **spec), pod(schedulingGates=gate, nodeSelector={"a": "b"}))
     assert len(found) == len(expected)
     assert all(message.startswith(beginning) for message, beginning in zip(found, expected, strict=True))
 
@@ -76,8 +76,8 @@ def test_gated_pod_affinity_terms_can_only_be_added():
     gate = [{"name": "a.b/g"}]
     one, two = {"key": "k", "operator": "Exists"}, {"key": "l", "operator": "Exists"}
     old = pod(schedulingGates=gate, affinity=near([one]))
-    assert refused(pod(schedulingGates=gate, affinity=near([one, two])), old) == []
-    (message,) = refused(pod(schedulingGates=gate, affinity=near([two])), old)
+    assert rejected(pod(schedulingGates=gate, affinity=near([one, two])), old) == []
+    (message,) = rejected(pod(schedulingGates=gate, affinity=near([two])), old)
     assert message.endswith(
         'nodeSelectorTerms[0]: Invalid value: {"MatchExpressions":[{"Key":"l","Operator":"Exists","Values":null}],'
         '"MatchFields":null}: only additions are allowed (no mutations or deletions)'
@@ -85,7 +85,7 @@ def test_gated_pod_affinity_terms_can_only_be_added():
 
 
 def test_mirror_annotation_is_immutable():
-    assert refused(pod(), pod({"kubernetes.io/config.mirror": "x"})) == [
+    assert rejected(pod(), pod({"kubernetes.io/config.mirror": "x"})) == [
         "metadata.annotations[kubernetes.io/config.mirror]: Forbidden: may not remove or update mirror pod annotation"
     ]
 
@@ -94,7 +94,7 @@ def test_an_ephemeral_container_that_changed_is_shown():
     old = pod(ephemeralContainers=[{"name": "e", "image": "i"}])
     new = deepcopy(old)
     new["spec"]["ephemeralContainers"][0]["image"] = "j"
-    (message,) = refused(new, old, "ephemeralcontainers")
+    (message,) = rejected(new, old, "ephemeralcontainers")
     assert '"e" may not be changed\n@@ -1,6 +1,6 @@\n {\n  "Name": "e",\n- "Image": "i",\n+ "Image": "j",\n' in message
 
 
@@ -116,7 +116,7 @@ def test_resize_changes_only_cpu_and_memory(resources, expected):
     def sized(amounts):
         return pod(containers=[{"name": "c", "image": "i", "resources": amounts}])
 
-    assert refused(sized(resources), sized({"requests": {"cpu": "1", "memory": "1"}}), "resize") == expected
+    assert rejected(sized(resources), sized({"requests": {"cpu": "1", "memory": "1"}}), "resize") == expected
 
 
 @pytest.mark.parametrize(
@@ -138,4 +138,4 @@ def test_resize_may_add_pod_level_resources(before, after, expected):
         more = {"resources": amounts} if amounts else {}
         return pod(containers=[{"name": "c", "image": "i", "resources": own}], **more)
 
-    assert refused(sized(after), sized(before), "resize") == expected
+    assert rejected(sized(after), sized(before), "resize") == expected

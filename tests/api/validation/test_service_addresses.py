@@ -1,4 +1,4 @@
-"""The addresses and IP families that a Service gets, and those that are refused before anything else is checked."""
+"""The addresses and IP families that a Service gets, and those that are rejected before anything else is checked."""
 
 import copy
 

@@ -15,7 +15,7 @@ from kajitori.api.kinds import (
 )
 
 
-def refused(resource, status, old=None, spec=None, **metadata):
+def rejected(resource, status, old=None, spec=None, **metadata):
     def with_status(given):
         return {"metadata": {"name": "x", **metadata}, "spec": spec or {}, "status": given}
 
@@ -112,17 +112,17 @@ def refused(resource, status, old=None, spec=None, **metadata):
     ],
 )
 def test_status_validation(resource, status, expected):
-    assert refused(resource, status) == [f"status.{message}" for message in expected]
+    assert rejected(resource, status) == [f"status.{message}" for message in expected]
 
 
 def test_collision_count_cannot_decrease():
-    assert refused(apps.DEPLOYMENT, {}, {"collisionCount": 1}) == [
+    assert rejected(apps.DEPLOYMENT, {}, {"collisionCount": 1}) == [
         "status.collisionCount: Invalid value: 0: cannot be decremented"
     ]
 
 
 def test_a_load_balancers_address_needs_its_mode():
-    found = refused(core.SERVICE, {"loadBalancer": {"ingress": [{"ip": "1.2.3.4"}]}}, spec={"type": "LoadBalancer"})
+    found = rejected(core.SERVICE, {"loadBalancer": {"ingress": [{"ip": "1.2.3.4"}]}}, spec={"type": "LoadBalancer"})
     assert found == ["status.loadBalancer.ingress[0].ipMode: Required value: must be specified when `ip` is set"]
 
 
@@ -134,4 +134,4 @@ def test_permanently_terminated_container_cannot_run_again(restart, code, allowe
     ended = {"containerStatuses": [{"name": "c", "state": {"terminated": {"exitCode": code}}}]}
     running = {"containerStatuses": [{"name": "c", "state": {"running": {}}}]}
     expected = "status.containerStatuses[0].state: Forbidden: may not be transitioned to non-terminated state"
-    assert refused(core.POD, running, ended, spec) == ([] if allowed else [expected])
+    assert rejected(core.POD, running, ended, spec) == ([] if allowed else [expected])

@@ -298,7 +298,7 @@ def test_backend_api_group_must_be_a_domain():
         ({"flexVolume": {}}, ["spec.flexVolume.driver: Required value"]),
     ],
 )
-def test_a_second_source_of_a_volume_is_refused_in_upstreams_words(second, expected):
+def test_a_second_source_of_a_volume_is_rejected_in_upstreams_words(second, expected):
     spec = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/x"}, **second}
     assert messages(core.PERSISTENT_VOLUME, spec=spec) == expected
 
@@ -313,7 +313,7 @@ _SUBSET = {"addresses": [{"ip": "10.0.0.1"}], "ports": [{"port": 80, "appProtoco
 
 
 @pytest.mark.parametrize(
-    ("resource", "fields", "refused"),
+    ("resource", "fields", "rejected"),
     [
         (core.POD, _pod(runtimeClassName=""), {"spec.runtimeClassName"}),
         (core.POD, _pod(volumes=[{"name": "v", "iscsi": _ISCSI}]), {"spec.volumes[0].iscsi.initiatorname"}),
@@ -331,8 +331,8 @@ _SUBSET = {"addresses": [{"ip": "10.0.0.1"}], "ports": [{"port": 80, "appProtoco
         (storage.STORAGE_CLASS, {"provisioner": "a.test/p", "reclaimPolicy": ""}, set()),
     ],
 )
-def test_empty_string_is_validated_where_upstream_distinguishes_it_from_unset(resource, fields, refused):
-    assert {message.partition(":")[0] for message in messages(resource, **fields)} == refused
+def test_empty_string_is_validated_where_upstream_distinguishes_it_from_unset(resource, fields, rejected):
+    assert {message.partition(":")[0] for message in messages(resource, **fields)} == rejected
 
 
 @pytest.mark.parametrize("policy", ["Always", ""])

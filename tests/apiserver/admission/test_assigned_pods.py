@@ -30,13 +30,13 @@ def test_resize_is_limited_by_node_allocatable():
     world = world_with()
     old = sized("1", nodeName="n1")
     world.admit(core.POD, sized("2", nodeName="n1"), old, subresource="resize")
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         world.admit(core.POD, sized("3", "2Gi", nodeName="n1"), old, subresource="resize")
-    assert refused.value.message == (
+    assert rejected.value.message == (
         'pods "p" is forbidden: node didn\'t have enough allocatable resources: cpu, requested: 3000, '
         "allocatable: 2000; memory, requested: 2147483648, allocatable: 1073741824"
     )
-    assert refused.value.details["causes"] == [{"reason": "NodeCapacity"}]
+    assert rejected.value.details["causes"] == [{"reason": "NodeCapacity"}]
     world.admit(core.POD, sized("3"), sized("1"), subresource="resize")  # no node yet
 
 

@@ -22,7 +22,7 @@ from kajitori.apiserver.admission.plugin_settings import (
     PluginSettings,
     PodSecuritySettings,
     read_plugin_settings,
-    refuse_unconfigured,
+    reject_unconfigured,
 )
 from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.admission.versions import Versions
@@ -235,9 +235,9 @@ def test_event_rate_limit_uses_token_buckets(tmp_path: Path) -> None:
     event = {"metadata": {"name": "e"}}
     world.admit(core.EVENT, event)
     world.admit(newer.EVENT, event)
-    with pytest.raises(TooManyRequests) as refused:
+    with pytest.raises(TooManyRequests) as rejected:
         world.admit(core.EVENT, event)
-    assert refused.value.message == "limit reached on type Namespace for key default"
+    assert rejected.value.message == "limit reached on type Namespace for key default"
     asyncio.run(world.clock.advance(1))
     world.admit(core.EVENT, event)
 
@@ -304,7 +304,7 @@ def test_webhook_credentials_are_configurable(tmp_path: Path) -> None:
 
 def test_plugin_that_requires_configuration_fails_without_it() -> None:
     with pytest.raises(BadConfiguration, match="EventRateLimit: requires a configuration"):
-        refuse_unconfigured(("EventRateLimit",), PluginSettings())
+        reject_unconfigured(("EventRateLimit",), PluginSettings())
 
 
 def test_always_deny_rejects_everything() -> None:

@@ -55,9 +55,9 @@ def test_token_automount_can_be_disabled() -> None:
 
 
 def test_unknown_service_account_is_rejected() -> None:
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         World().pod(serviceAccountName="nobody")
-    assert refused.value.message == (
+    assert rejected.value.message == (
         'pods "p" is forbidden: error looking up service account default/nobody: serviceaccount "nobody" not found'
     )
 
@@ -83,13 +83,13 @@ def test_create_in_a_missing_or_terminating_namespace_is_rejected() -> None:
     with pytest.raises(NotFound, match='namespaces "absent" not found'):
         world.admit(core.CONFIG_MAP, {"metadata": {"name": "c"}}, namespace="absent")
     world.objects.put(core.NAMESPACE, {"metadata": {"name": "old", "deletionTimestamp": "2026-01-01T00:00:00Z"}})
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         world.admit(core.CONFIG_MAP, {"metadata": {"name": "c"}}, namespace="old")
-    assert refused.value.message == (
+    assert rejected.value.message == (
         'configmaps "c" is forbidden: unable to create new content in namespace old because it is being terminated'
     )
-    assert refused.value.details is not None
-    assert refused.value.details["causes"][0]["reason"] == "NamespaceTerminating"
+    assert rejected.value.details is not None
+    assert rejected.value.details["causes"][0]["reason"] == "NamespaceTerminating"
     with pytest.raises(Forbidden, match="this namespace may not be deleted"):
         world.admit(core.NAMESPACE, None, {"metadata": {"name": "default"}})
 
@@ -204,10 +204,10 @@ def test_limit_ranges_apply_to_resizes_and_are_reported_separately() -> None:
     world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "m", "namespace": "default"}, "spec": {"limits": [low]}})
     large = pod(containers=[{"name": "c", "resources": {"limits": {"cpu": "3"}, "requests": {"cpu": "1"}}}])
     world.admit(core.POD, large, large)
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         world.admit(core.POD, large, large, subresource="resize")
     limits = "maximum cpu usage per Pod is 2, but limit is 3, maximum cpu usage per Container is 1, but limit is 3"
-    assert refused.value.message.endswith(f"is forbidden: [{limits}]")
+    assert rejected.value.message.endswith(f"is forbidden: [{limits}]")
 
 
 def test_claims_have_no_ratio_of_limits_to_requests() -> None:
@@ -222,9 +222,9 @@ def test_limit_violation_is_reported_once() -> None:
     world = World()
     item = {"type": "Container", "maxLimitRequestRatio": {"cpu": "2"}}
     world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}})
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         world.pod(containers=[{"name": "c"}, {"name": "d"}])
-    assert refused.value.message.count("no request is specified") == 1
+    assert rejected.value.message.count("no request is specified") == 1
 
 
 def test_service_account_can_enforce_mountable_secrets() -> None:

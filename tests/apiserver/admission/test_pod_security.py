@@ -88,11 +88,11 @@ def ask(labels: dict[str, str], resource: Any, obj: dict[str, Any]) -> list[str]
     return asked.warnings
 
 
-def test_enforce_refuses_and_warn_warns() -> None:
+def test_enforce_rejects_and_warn_warns() -> None:
     pod = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c"}], "hostIPC": True}}
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         ask({"pod-security.kubernetes.io/enforce": "baseline"}, core.POD, pod)
-    assert refused.value.message == (
+    assert rejected.value.message == (
         'pods "p" is forbidden: violates PodSecurity "baseline:latest": host namespaces (hostIPC=true)'
     )
     warn = {"pod-security.kubernetes.io/warn": "baseline", "pod-security.kubernetes.io/warn-version": "v1.36"}

@@ -101,11 +101,11 @@ def test_failed_validation_denies_the_request() -> None:
     world = World()
     world.policy(**enough())
     world.admit(replicas=2)
-    with pytest.raises(StatusError) as refused:
+    with pytest.raises(StatusError) as rejected:
         world.admit()
     who = "ValidatingAdmissionPolicy 'p' with binding 'p-binding'"
     said = f"{who} denied request: failed expression: object.spec.replicas > 1"
-    status = refused.value.status()
+    status = rejected.value.status()
     assert status["message"] == f'deployments.apps "web" is forbidden: {said}'
     assert (status["reason"], status["code"]) == ("Invalid", 422)
     assert status["details"]["causes"] == [{"message": said}]
@@ -117,9 +117,9 @@ def test_failed_validation_denies_the_request() -> None:
 def test_reason_selects_the_status_code(reason: str, code: int) -> None:
     world = World()
     world.policy(**enough(reason=reason, message="too few"))
-    with pytest.raises(StatusError, match="denied request: too few") as refused:
+    with pytest.raises(StatusError, match="denied request: too few") as rejected:
         world.admit()
-    assert (refused.value.status_reason, refused.value.status_code) == (reason, code)
+    assert (rejected.value.status_reason, rejected.value.status_code) == (reason, code)
 
 
 @pytest.mark.parametrize(
@@ -413,11 +413,11 @@ def test_json_patches_are_applied_unless_their_test_fails() -> None:
 def test_failed_mutation_denies_unless_failures_are_ignored(mutation: dict[str, Any], said: str) -> None:
     world = World()
     world.policy(mutations=[mutation], reinvocationPolicy="Never")
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         world.admit()
-    assert refused.value.message.startswith("policy 'p' with binding 'p-binding' denied request: ")
-    assert said in refused.value.message
-    assert (refused.value.status_reason, refused.value.status_code) == ("Invalid", 403)
+    assert rejected.value.message.startswith("policy 'p' with binding 'p-binding' denied request: ")
+    assert said in rejected.value.message
+    assert (rejected.value.status_reason, rejected.value.status_code) == ("Invalid", 403)
     world = World()
     world.policy(mutations=[mutation], reinvocationPolicy="Never", failurePolicy="Ignore")
     world.admit()
@@ -435,10 +435,10 @@ def test_patch_that_yields_an_invalid_object_is_an_internal_error(patch: str, wh
     world = World()
     mutation = json_patch(f"[JSONPatch{{{patch}}}]")
     world.policy(mutations=[mutation], reinvocationPolicy="Never", failurePolicy="Ignore")
-    with pytest.raises(InternalError) as refused:
+    with pytest.raises(InternalError) as rejected:
         world.admit()
-    assert refused.value.message.startswith(f"Internal error occurred: {why}")
-    (cause,) = (refused.value.details or {})["causes"]
+    assert rejected.value.message.startswith(f"Internal error occurred: {why}")
+    (cause,) = (rejected.value.details or {})["causes"]
     assert cause["message"].startswith(why)
 
 

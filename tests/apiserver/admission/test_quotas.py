@@ -47,9 +47,9 @@ def test_admitted_usage_counts_before_it_is_stored() -> None:
     world = World({"pods": "2"})
     world.admit(core.POD, pod("a"))
     world.objects.put(core.POD, world.admit(core.POD, pod("b")))
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         world.admit(core.POD, pod("c"))
-    assert refused.value.message == (
+    assert rejected.value.message == (
         'pods "c" is forbidden: exceeded quota: q, requested: pods=1, used: pods=2, limited: pods=2'
     )
     # The first object was never stored, so its place is free again.
@@ -91,9 +91,9 @@ def test_update_is_charged_only_its_increase() -> None:
     world = World({"requests.storage": "3Gi"})
     old = world.admit(core.PERSISTENT_VOLUME_CLAIM, claim("a", "2Gi"))
     world.objects.put(core.PERSISTENT_VOLUME_CLAIM, old)
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         world.admit(core.PERSISTENT_VOLUME_CLAIM, {**old, **{"spec": claim("a", "4Gi")["spec"]}}, old=old)
-    assert refused.value.message.endswith(
+    assert rejected.value.message.endswith(
         "exceeded quota: q, requested: requests.storage=2Gi, used: requests.storage=2Gi, limited: requests.storage=3Gi"
     )
     world.admit(core.PERSISTENT_VOLUME_CLAIM, {**old, **{"spec": claim("a", "3Gi")["spec"]}}, old=old)
@@ -107,9 +107,9 @@ def test_devices_are_counted_by_their_class() -> None:
         {"name": "b", "firstAvailable": [{**exactly, "name": "x"}, {**exactly, "name": "y", "count": 3}]},
     ]
     wanted = {"metadata": {"name": "c", "namespace": "default"}, "spec": {"devices": {"requests": requests}}}
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         World({name: "4"}).admit(RESOURCE_CLAIM, wanted)
-    assert f"requested: {name}=5" in refused.value.message
+    assert f"requested: {name}=5" in rejected.value.message
     World({name: "5"}).admit(RESOURCE_CLAIM, wanted)
     everything = {"deviceClassName": "gold", "allocationMode": "All"}
     requests[:] = [{"name": "a", "exactly": everything}]

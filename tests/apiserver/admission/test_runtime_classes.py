@@ -43,8 +43,8 @@ def test_only_admission_sees_empty_overhead(tmp_path):
 
     async def scenario(world):
         spec = {"containers": [{"name": "c", "image": "i"}]}
-        refused = await world.ask("root", "POST", pods, {"metadata": {"name": "a"}, "spec": {**spec, "overhead": {}}})
-        assert refused.status == 403
+        rejected = await world.ask("root", "POST", pods, {"metadata": {"name": "a"}, "spec": {**spec, "overhead": {}}})
+        assert rejected.status == 403
         path = "/apis/node.k8s.io/v1/runtimeclasses"
         await world.make(path, {"metadata": {"name": "empty"}, "handler": "h", "overhead": {}})
         made = {"metadata": {"name": "a"}, "spec": {**spec, "runtimeClassName": "empty", "overhead": {}}}
@@ -61,7 +61,7 @@ def test_only_admission_sees_empty_overhead(tmp_path):
     within(tmp_path, scenario)
 
 
-def test_an_unknown_class_is_refused():
+def test_an_unknown_class_is_rejected():
     with pytest.raises(Forbidden, match='pod rejected: RuntimeClass "kata" not found'):
         world_with().pod(runtimeClassName="kata")
 

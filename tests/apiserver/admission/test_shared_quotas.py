@@ -120,9 +120,9 @@ def run(scenario, seed=0):
 
 
 def admitted(answers):
-    refused = [answer for answer in answers if isinstance(answer, Exception)]
-    assert all(isinstance(answer, Forbidden) and "exceeded quota: q" in answer.message for answer in refused), refused
-    return len(answers) - len(refused)
+    rejected = [answer for answer in answers if isinstance(answer, Exception)]
+    assert all(isinstance(answer, Forbidden) and "exceeded quota: q" in answer.message for answer in rejected), rejected
+    return len(answers) - len(rejected)
 
 
 @pytest.mark.parametrize("seed", range(15))

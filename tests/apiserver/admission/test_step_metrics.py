@@ -34,7 +34,7 @@ class Slow(Plugin):
         self.clock._now_s += self.takes_s
 
 
-class Refusing(Plugin):
+class Rejecting(Plugin):
     async def validate(self, request: AdmissionRequest) -> None:
         raise Forbidden("no")
 
@@ -89,7 +89,7 @@ def test_timed_write_is_weighted_for_the_untimed_ones_before_it() -> None:
 def test_every_rejection_is_counted() -> None:
     clock = VirtualClock()
     figures = AdmissionFigures(clock.monotonic)
-    chain = Chain([Slow(clock, 0.0), Refusing()], figures.steps)
+    chain = Chain([Slow(clock, 0.0), Rejecting()], figures.steps)
 
     async def scenario() -> None:
         for _ in range(5):
@@ -131,7 +131,7 @@ def test_pod_security_evaluations_are_counted() -> None:
 
 def test_cached_create_is_counted_without_rerunning_admission() -> None:
     figures = AdmissionFigures(VirtualClock().monotonic)
-    chain = Chain([Refusing()], figures.steps)  # it would refuse
+    chain = Chain([Rejecting()], figures.steps)  # it would reject
     asyncio.run(chain.repeat(write()))
     found = shown(figures)
     assert [found[f"{STEP}_count{{{labels(kind)}}}"] for kind in ("admit", "validate")] == [1, 1]

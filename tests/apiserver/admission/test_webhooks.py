@@ -111,25 +111,25 @@ def test_reinvocation_policy_if_needed_calls_the_webhook_again() -> None:
 def test_denial_has_the_webhooks_message_and_code() -> None:
     world = World()
     world.webhook("no.example.com", lambda _: {"allowed": False, "status": {"message": "not today", "code": 418}})
-    with pytest.raises(StatusError) as refused:
+    with pytest.raises(StatusError) as rejected:
         world.admit()
-    assert refused.value.message == 'admission webhook "no.example.com" denied the request: not today'
-    assert refused.value.status_code == 418
+    assert rejected.value.message == 'admission webhook "no.example.com" denied the request: not today'
+    assert rejected.value.status_code == 418
     world = World()
     world.webhook("no.example.com", lambda _: {"allowed": False})
-    with pytest.raises(StatusError, match="denied the request without explanation") as refused:
+    with pytest.raises(StatusError, match="denied the request without explanation") as rejected:
         world.admit()
-    assert refused.value.status_code == 400
+    assert rejected.value.status_code == 400
 
 
 def test_a_denial_may_have_details_and_metadata() -> None:
     world = World()
     status = {"metadata": {"continue": "c", "odd": 1}, "details": {"name": "n", "odd": 1, "causes": [{"field": "f"}]}}
     world.webhook("no.example.com", lambda _: {"allowed": False, "status": status})
-    with pytest.raises(StatusError) as refused:
+    with pytest.raises(StatusError) as rejected:
         world.admit()
-    assert refused.value.status()["metadata"] == {"continue": "c"}
-    assert refused.value.status()["details"] == {"name": "n", "causes": [{"field": "f"}]}
+    assert rejected.value.status()["metadata"] == {"continue": "c"}
+    assert rejected.value.status()["details"] == {"name": "n", "causes": [{"field": "f"}]}
 
 
 def test_review_content_and_returned_warnings() -> None:
@@ -150,7 +150,7 @@ def test_review_content_and_returned_warnings() -> None:
     assert request["oldObject"] is None
 
 
-def test_a_failing_webhook_refuses_unless_it_may_be_ignored() -> None:
+def test_a_failing_webhook_rejects_unless_it_may_be_ignored() -> None:
     def fail(request: dict[str, Any]) -> dict[str, Any]:
         raise CallFailed("connection refused")
 
@@ -257,10 +257,10 @@ def test_first_supported_review_version_is_used() -> None:
 def test_malformed_responses_count_as_failures(answer: dict[str, Any], mutating: bool, why: str) -> None:
     world = World()
     world.webhook("a.example.com", lambda _: {"allowed": True, **answer}, mutating=mutating)
-    with pytest.raises(InternalError) as refused:
+    with pytest.raises(InternalError) as rejected:
         world.admit()
-    assert refused.value.message.startswith('Internal error occurred: failed calling webhook "a.example.com": ')
-    assert why in refused.value.message
+    assert rejected.value.message.startswith('Internal error occurred: failed calling webhook "a.example.com": ')
+    assert why in rejected.value.message
     world = World()
     world.webhook("a.example.com", lambda _: {"allowed": True, **answer}, mutating=mutating, failurePolicy="Ignore")
     request = world.admit()

@@ -50,12 +50,12 @@ WHERE = {"name": "sample-api", "namespace": "wardle"}
 
 
 class Behind:
-    """The aggregated server. `requests` are those that it received; `refuse` makes it answer 500 to everything."""
+    """The aggregated server. `requests` are those that it received; `reject` makes it answer 500 to everything."""
 
     def __init__(self, keys: pki_files.Pki, folder: Path) -> None:
         clock = SystemClock()
         self.requests: list[Request] = []
-        self.refuse = False
+        self.reject = False
         self.storage = MemoryStorage()
         self.server = ApiServer(self.storage, Registry((core.NAMESPACE, FLUNDER)), clock)
         self.http = HttpServer(self._answer, clock, Limits())
@@ -72,7 +72,7 @@ class Behind:
 
     async def _answer(self, request: Request) -> Response:
         self.requests.append(replace(request))  # a copy, because the pipeline removes the identity headers
-        if self.refuse:
+        if self.reject:
             return Response(500, b"{}")
         return await self.server._pipeline(request)
 
@@ -277,12 +277,12 @@ def test_unavailable_api_services_have_upstreams_metrics(tmp_path: Path) -> None
 
 def test_a_server_that_fails_or_is_not_trusted_fails_the_discovery_check(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
-        w.behind.refuse = True
+        w.behind.reject = True
         await w.service()
         await w.register()
         found = await w.condition(NAME, "FailedDiscoveryCheck")
         assert "bad status" in found["message"]
-        w.behind.refuse = False
+        w.behind.reject = False
         await w.client.patch(API_SERVICE, NAME, {"spec": {"versionPriority": 400}})
         await w.condition(NAME, "Passed")
         other = base64.b64encode(pki.create_authority("other", time.time()).certificate).decode()

@@ -48,7 +48,7 @@ class World:
         credentials = Credentials(certificate, token, chain)
         return self.chain.known(credentials) or asyncio.run(self.chain.authenticate(credentials))
 
-    def refused(self, token: str) -> bool:
+    def rejected(self, token: str) -> bool:
         try:
             self.ask(token)
         except Unauthorized:
@@ -105,25 +105,25 @@ def test_token_is_invalid_after_expiry_or_deletion_of_its_account_or_pod() -> No
     world = World()
     token = world.token()
     asyncio.run(world.clock.advance(3700))
-    assert world.refused(token)
+    assert world.rejected(token)
 
     pod = world.objects.put(core.POD, {"metadata": {"name": "p", "namespace": "default"}})
     bound = world.token(bound=pod)
     assert world.ask(bound).extra["authentication.kubernetes.io/pod-name"] == ("p",)
     asyncio.run(world.objects.delete(core.POD, "p", "default"))
-    assert world.refused(bound)
+    assert world.rejected(bound)
 
     token = world.token()
     asyncio.run(world.objects.delete(core.SERVICE_ACCOUNT, "app", "default"))
-    assert world.refused(token)
+    assert world.rejected(token)
     world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
-    assert world.refused(token)
+    assert world.rejected(token)
 
 
-def test_token_of_another_key_or_audience_is_refused() -> None:
+def test_token_of_another_key_or_audience_is_rejected() -> None:
     world, other = World(), World()
-    assert world.refused(TokenIssuer(other.key, ISSUER).issue(world.account, AUDIENCES, 3600, world.clock.now()))
-    assert world.refused(world.issuer.issue(world.account, ("vault",), 3600, world.clock.now()))
+    assert world.rejected(TokenIssuer(other.key, ISSUER).issue(world.account, AUDIENCES, 3600, world.clock.now()))
+    assert world.rejected(world.issuer.issue(world.account, ("vault",), 3600, world.clock.now()))
     user, shared = asyncio.run(
         world.chain.authenticate_token(
             world.issuer.issue(world.account, ("vault",), 3600, world.clock.now()), ("vault", "x")
@@ -137,12 +137,12 @@ def test_legacy_token_lives_as_long_as_its_secret() -> None:
     world = World()
     meta = {"name": "app-token", "namespace": "default"}
     token = world.issuer.issue_legacy(world.account, {"metadata": meta})
-    assert world.refused(token)
+    assert world.rejected(token)
     data = {"token": base64.b64encode(token.encode()).decode()}
     world.objects.put(core.SECRET, {"metadata": meta, "type": "kubernetes.io/service-account-token", "data": data})
     assert world.ask(token).name == "system:serviceaccount:default:app"
     asyncio.run(world.objects.delete(core.SECRET, "app-token", "default"))
-    assert world.refused(token)
+    assert world.rejected(token)
 
 
 def test_bootstrap_token_until_it_expires() -> None:
@@ -165,9 +165,9 @@ def test_bootstrap_token_until_it_expires() -> None:
     user = world.ask("abcdef.0123456789abcdef")
     assert user.name == "system:bootstrap:abcdef"
     assert "system:bootstrappers:kajitori:join" in user.groups
-    assert world.refused("abcdef.0123456789abcdee")
+    assert world.rejected("abcdef.0123456789abcdee")
     asyncio.run(world.clock.advance(7200))
-    assert world.refused("abcdef.0123456789abcdef")
+    assert world.rejected("abcdef.0123456789abcdef")
 
 
 def _der(pem: bytes) -> bytes:

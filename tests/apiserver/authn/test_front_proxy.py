@@ -119,7 +119,7 @@ def test_proxy_may_forward_an_unauthenticated_user() -> None:
     assert world().who(client(PROXIES, "front-proxy-client"), headers) == ANONYMOUS
 
 
-def test_an_expired_proxy_is_refused() -> None:
+def test_an_expired_proxy_is_rejected() -> None:
     known = world()
     proxy = client(PROXIES, "front-proxy-client")
     assert known.who(proxy, JANE).name == "jane"

@@ -1,4 +1,4 @@
-"""Invalid tokens and certificates are refused, whatever they contain: with Unauthorized alone, and nothing is
+"""Invalid tokens and certificates are rejected, whatever they contain: with Unauthorized alone, and nothing is
 cached."""
 
 import asyncio
@@ -50,7 +50,7 @@ def chain() -> AuthenticatorChain:
     )
 
 
-def refused(credentials: Credentials) -> bool:
+def rejected(credentials: Credentials) -> bool:
     try:
         asyncio.run(chain().authenticate(credentials))
     except Unauthorized:
@@ -80,15 +80,15 @@ TEXTS = st.text(st.characters(min_codepoint=1, max_codepoint=255), min_size=1, m
 
 @settings(max_examples=150, deadline=None, derandomize=True)
 @given(TEXTS | st.builds(lambda *parts: ".".join(parts), TEXTS, TEXTS, TEXTS))
-def test_any_text_is_refused(token: str) -> None:
-    assert refused(Credentials(bearer_token=token))
+def test_any_text_is_rejected(token: str) -> None:
+    assert rejected(Credentials(bearer_token=token))
 
 
 @settings(max_examples=200, deadline=None, derandomize=True)
 @given(HEADS, CLAIMS, st.binary(max_size=70))
-def test_any_unsigned_claims_are_refused(head: Any, claims: Any, signature: bytes) -> None:
+def test_any_unsigned_claims_are_rejected(head: Any, claims: Any, signature: bytes) -> None:
     tail = base64.urlsafe_b64encode(signature).rstrip(b"=").decode()
-    assert refused(Credentials(bearer_token=f"{encoded(head)}.{encoded(claims)}.{tail}"))
+    assert rejected(Credentials(bearer_token=f"{encoded(head)}.{encoded(claims)}.{tail}"))
 
 
 @pytest.mark.parametrize("part", [0, 1])
@@ -96,14 +96,14 @@ def test_deeply_nested_token_is_rejected(part: int) -> None:
     deep = base64.urlsafe_b64encode(b'{"a":' * 100_000).rstrip(b"=").decode()
     parts = [encoded({"alg": "ES256"}), encoded({"iss": OURS}), "AAAA"]
     parts[part] = deep
-    assert refused(Credentials(bearer_token=".".join(parts)))
+    assert rejected(Credentials(bearer_token=".".join(parts)))
 
 
 @settings(max_examples=400, deadline=None, derandomize=True)
 @given(st.binary(min_size=1, max_size=80), st.integers(0, 10_000), st.integers(1, 255))
 def test_corrupt_certificate_is_rejected_or_yields_the_same_user(noise: bytes, place: int, flip: int) -> None:
     """TLS has verified the chain; a certificate that cannot be read here identifies nobody."""
-    assert refused(Credentials(certificate=noise, chain=(noise, _der(AUTHORITY))))
+    assert rejected(Credentials(certificate=noise, chain=(noise, _der(AUTHORITY))))
     der = bytearray(CERTIFICATE)
     der[place % len(der)] ^= flip
     try:

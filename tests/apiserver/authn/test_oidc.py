@@ -65,7 +65,7 @@ class World:
         found = asyncio.run(self.tokens.authenticate(token, audiences))
         return found[0] if found else None
 
-    def refused(self, token: str) -> bool:
+    def rejected(self, token: str) -> bool:
         try:
             return self.ask(token) is None
         except Unauthorized:
@@ -107,27 +107,27 @@ def test_token_of_another_issuer_is_left_to_other_authenticators() -> None:
 )
 def test_invalid_claims_are_rejected(claims: dict[str, Any]) -> None:
     world = World()
-    assert world.refused(world.token(**claims))
+    assert world.rejected(world.token(**claims))
 
 
 def test_an_issuers_clock_may_run_ahead_five_minutes() -> None:
     world = World()
     assert world.ask(world.token(nbf=world.clock.now() + 299)) is not None
-    assert world.refused(world.token(nbf=world.clock.now() + 301))
+    assert world.rejected(world.token(nbf=world.clock.now() + 301))
 
 
 def test_a_signature_must_be_of_a_listed_key_and_an_accepted_algorithm() -> None:
     world = World()
-    assert world.refused(world.token(EC_KEY, "ES256"))  # the flags accept only RS256
+    assert world.rejected(world.token(EC_KEY, "ES256"))  # the flags accept only RS256
     stranger = rsa.generate_private_key(public_exponent=65537, key_size=2048)
-    assert world.refused(world.token(stranger))
+    assert world.rejected(world.token(stranger))
     head, payload, signature = world.token().split(".")
-    assert world.refused(f"{head}.{payload}.{signature[:-8]}AAAAAAAA")
-    assert world.refused(f"{head}.{payload}.")
+    assert world.rejected(f"{head}.{payload}.{signature[:-8]}AAAAAAAA")
+    assert world.rejected(f"{head}.{payload}.")
     now = int(world.clock.now())
     claims = {"iss": URL, "aud": "kubernetes", "sub": "root", "exp": now + 600}
-    assert world.refused(jwt.encode(claims, None, "none"))  # type: ignore[arg-type]
-    assert world.refused(jwt.encode(claims, "public key as a password, long enough", "HS256"))
+    assert world.rejected(jwt.encode(claims, None, "none"))  # type: ignore[arg-type]
+    assert world.rejected(jwt.encode(claims, "public key as a password, long enough", "HS256"))
 
 
 @pytest.mark.parametrize(
@@ -147,22 +147,22 @@ def test_keys_are_cached_and_refetched_for_a_new_key_id_at_a_limited_rate() -> N
     assert len(world.server.asked) == 2
     new = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     for _ in range(5):
-        assert world.refused(world.token(new))  # the issuer is asked again at most every 10 s
+        assert world.rejected(world.token(new))  # the issuer is asked again at most every 10 s
     assert len(world.server.asked) == 2
     world.server.keys = [new]
     asyncio.run(world.clock.advance(11))
     assert world.ask(world.token(new)) is not None
     assert len(world.server.asked) == 4
-    assert world.refused(world.token(RSA_KEY))  # this key was retired
+    assert world.rejected(world.token(RSA_KEY))  # this key was retired
 
 
 def test_unreachable_or_mismatched_issuer_rejects_unknown_tokens() -> None:
     world = World()
     world.server.works = False
-    assert world.refused(world.token())
+    assert world.rejected(world.token())
     world = World()
     world.server.issuer = "https://evil.example.org"
-    assert world.refused(world.token())
+    assert world.rejected(world.token())
 
 
 def test_required_claims_and_verified_email() -> None:
@@ -172,9 +172,9 @@ def test_required_claims_and_verified_email() -> None:
     user = world.ask(world.token(**good))
     assert user is not None
     assert user.name == "jane@example.org"
-    assert world.refused(world.token(**{**good, "hd": "evil.org"}))
-    assert world.refused(world.token(email="jane@example.org"))
-    assert world.refused(world.token(**good, email_verified=False))
+    assert world.rejected(world.token(**{**good, "hd": "evil.org"}))
+    assert world.rejected(world.token(email="jane@example.org"))
+    assert world.rejected(world.token(**good, email_verified=False))
 
 
 STRUCTURED = f"""
@@ -225,10 +225,10 @@ def test_mappings_and_rules_of_a_configuration(tmp_path: Path) -> None:
     assert world.ask(world.token(EC_KEY, "ES256", **claims)) == User(
         "x:jane", ("dev",), "jane", {"example.org/tenant": ("blue",)}
     )
-    assert world.refused(world.token(**{**claims, "hd": "evil.org"}))
-    assert world.refused(world.token(**claims, exp=int(world.clock.now()) + 90_000))
-    assert world.refused(world.token(**claims, sub="system:admin"))
-    assert world.refused(world.token(**{**claims, "roles": None}))  # an expression fails on a missing key
+    assert world.rejected(world.token(**{**claims, "hd": "evil.org"}))
+    assert world.rejected(world.token(**claims, exp=int(world.clock.now()) + 90_000))
+    assert world.rejected(world.token(**claims, sub="system:admin"))
+    assert world.rejected(world.token(**{**claims, "roles": None}))  # an expression fails on a missing key
 
 
 @pytest.mark.parametrize(

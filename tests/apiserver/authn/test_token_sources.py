@@ -206,7 +206,7 @@ def test_a_new_key_signs_while_the_old_ones_still_verify(tmp_path: Path) -> None
     assert not accepts(Keyring(read), TokenIssuer(new, "https://third").issue(account, ["me"], 3600, clock.now()))
 
 
-def test_a_file_without_keys_is_refused(tmp_path: Path) -> None:
+def test_a_file_without_keys_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "k").write_text("nothing")
     with pytest.raises(BadConfiguration, match="contains no PEM block"):
         read_verifying_keys(tmp_path / "k")

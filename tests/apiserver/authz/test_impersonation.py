@@ -1,4 +1,4 @@
-"""Impersonation: which permissions it needs, the resulting user, and the messages of refusals (KEP-5284)."""
+"""Impersonation: which permissions it needs, the resulting user, and the messages of rejections (KEP-5284)."""
 
 import asyncio
 from collections.abc import Mapping
@@ -136,8 +136,8 @@ def test_first_denial_is_reported() -> None:
 
 
 def test_impersonation_headers_without_a_user_are_rejected_and_empty_ones_ignored() -> None:
-    with pytest.raises(BadRequest) as refused:
+    with pytest.raises(BadRequest) as rejected:
         act(Allows(), group="a")
     wanted = '&user.DefaultInfo{Name:"", UID:"", Groups:[]string{"a"}, Extra:map[string][]string(nil)}'
-    assert refused.value.message == f"requested {wanted} without impersonating a user name"
+    assert rejected.value.message == f"requested {wanted} without impersonating a user name"
     assert act(Allows(), user="", uid="") == (AGENT, "")

@@ -104,7 +104,7 @@ def test_a_certificate_names_one_user_and_no_uid() -> None:
 
 
 def test_request_without_key_usages_gets_a_certificate_without_the_extension() -> None:
-    """The manual's example has `usages: [client auth]`. OpenSSL refuses a key usage extension without a bit."""
+    """The manual's example has `usages: [client auth]`. OpenSSL rejects a key usage extension without a bit."""
     _, certificate = sign(request(CLIENT, "jane", ["client auth"], approved=True))
     assert certificate is not None
     with pytest.raises(x509.ExtensionNotFound):
@@ -144,21 +144,21 @@ def test_certificate_has_the_requested_duration_up_to_a_year(asked_s: int | None
 
 
 @pytest.mark.parametrize(
-    ("name", "refused"),
+    ("name", "rejected"),
     [
         (x509.RFC822Name("a@example.com"), "Email subjectAltNames are not allowed"),
         (x509.UniformResourceIdentifier("https://a.example"), "URI subjectAltNames are not allowed"),
         (x509.DNSName("n1"), None),
     ],
 )
-def test_kubelet_serving_certificate_has_only_machine_names(name: x509.GeneralName, refused: str | None) -> None:
+def test_kubelet_serving_certificate_has_only_machine_names(name: x509.GeneralName, rejected: str | None) -> None:
     usages = ["server auth", "digital signature"]
     stored, certificate = sign(
         request(KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"), name))
     )
-    assert (certificate is None) == (refused is not None)
-    assert [c.get("message") for c in stored["status"]["conditions"] if c["type"] == "Failed"] == [refused] * bool(
-        refused
+    assert (certificate is None) == (rejected is not None)
+    assert [c.get("message") for c in stored["status"]["conditions"] if c["type"] == "Failed"] == [rejected] * bool(
+        rejected
     )
 
 

@@ -14,11 +14,11 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request, RequestContext
 
 
-async def _refused() -> str:
+async def _rejected() -> str:
     return "connection refused"
 
 
-CHECKS = {"scheduler": _refused, "controller-manager": lambda: "", "etcd-0": lambda: ""}
+CHECKS = {"scheduler": _rejected, "controller-manager": lambda: "", "etcd-0": lambda: ""}
 
 
 def ask(name: str = "", verb: str = "list", accept: str = "", **selectors: str) -> Any:

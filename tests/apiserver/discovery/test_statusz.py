@@ -1,4 +1,4 @@
-"""Pages about the server itself, and refusals in the requested form."""
+"""Pages about the server itself, and rejections in the requested form."""
 
 import asyncio
 

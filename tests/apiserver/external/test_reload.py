@@ -1,4 +1,4 @@
-"""Changed configuration files: they are used at once, or refused, which shows in the metrics."""
+"""Changed configuration files: they are used at once, or rejected, which shows in the metrics."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -45,7 +45,7 @@ def untold(*directories: Path) -> Told:
 
 
 class World:
-    """One file `f`. `taken` lists the contents that were loaded; the content `bad` is refused."""
+    """One file `f`. `taken` lists the contents that were loaded; the content `bad` is rejected."""
 
     def __init__(self, folder: Path) -> None:
         self.clock = VirtualClock()

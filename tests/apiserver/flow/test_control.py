@@ -45,7 +45,7 @@ class World:
         self.flow = FlowControl(self.clock, total)
         self.flow.start(self.objects)
         self.done = Counter()
-        self.refused = Counter()
+        self.rejected = Counter()
         self.latest_s = {}
 
     async def request(self, asked, takes_s=0.1, width=1, label=""):
@@ -55,7 +55,7 @@ class World:
         try:
             waited = None if self.flow.enter(flow, width, True) else await self.flow.wait(flow, width, True)
         except TooManyRequests:
-            self.refused[label] += 1
+            self.rejected[label] += 1
             return
         try:
             await self.clock.sleep(takes_s)
@@ -65,7 +65,7 @@ class World:
         self.latest_s[label] = max(self.latest_s.get(label, 0.0), self.clock.monotonic() - began_s)
 
     async def client(self, asked, takes_s=0.1):
-        """Sends the next request as soon as the last was answered or refused, whatever the answer."""
+        """Sends the next request as soon as the last was answered or rejected, whatever the answer."""
         while True:
             await self.request(asked, takes_s)
             await self.clock.sleep(0.05)
@@ -110,7 +110,7 @@ def test_one_tenants_load_does_not_delay_nodes_leaders_or_administrators():
                 world.spawn(world.request(asked))
             await world.clock.advance(0.5)
         for user in (NODE, SCHEDULER, ADMIN):
-            assert world.done[user.name] == 5 and not world.refused[user.name]
+            assert world.done[user.name] == 5 and not world.rejected[user.name]
             assert world.latest_s[user.name] <= 0.2 + 1e-6
         assert world.done["elephant"] > 200
 
@@ -128,7 +128,7 @@ def test_another_tenant_gets_its_share_of_an_overloaded_level():
         await world.clock.advance(8)
         # In proportion to the number of clients it would be a sixteenth.
         share = world.done["mouse"] / (world.done["mouse"] + world.done["elephant"])
-        assert share > 0.25 and not world.refused["mouse"]
+        assert share > 0.25 and not world.rejected["mouse"]
 
     run(scenario)
 
@@ -157,9 +157,9 @@ def test_request_that_waits_too_long_is_rejected():
         await world.clock.advance(1)
         world.spawn(world.request(creating(tenant("mouse"))))
         await world.clock.advance(WAIT_S_MAX - 0.1)
-        assert not world.refused["mouse"]
+        assert not world.rejected["mouse"]
         await world.clock.advance(0.2)
-        assert world.refused["mouse"] == 1
+        assert world.rejected["mouse"] == 1
         counters = world.flow.schema_counters["global-default", "global-default"]
         assert (
             counters.rejected["time-out"] >= 1
@@ -176,8 +176,8 @@ def test_full_queue_rejects_immediately_with_retry_after():
             world.spawn(world.request(creating(tenant("flood")), takes_s=1))
         await world.clock.advance(0)
         flow = world.flow.flow_of(creating(tenant("flood")))
-        assert flow.level.queues.waiting == 6 * 50 and flow.level.in_use == 400 - 300 - world.refused["flood"]
-        assert flow.counters.rejected == {"queue-full": world.refused["flood"]}
+        assert flow.level.queues.waiting == 6 * 50 and flow.level.in_use == 400 - 300 - world.rejected["flood"]
+        assert flow.counters.rejected == {"queue-full": world.rejected["flood"]}
         with pytest.raises(TooManyRequests) as caught:
             await world.flow.wait(flow, 1, True)
         assert caught.value.message == "Too many requests, please try again later."
@@ -195,8 +195,8 @@ def test_level_without_queues_rejects_excess_requests():
             world.spawn(world.request(stranger, takes_s=1))
         await world.clock.advance(5)
         assert world.flow.flow_of(stranger).level.name == "catch-all"
-        assert limit <= world.done["odd"] < 70 and world.done["odd"] + world.refused["odd"] == 70
-        assert world.flow.flow_of(stranger).counters.rejected == {"concurrency-limit": world.refused["odd"]}
+        assert limit <= world.done["odd"] < 70 and world.done["odd"] + world.rejected["odd"] == 70
+        assert world.flow.flow_of(stranger).counters.rejected == {"concurrency-limit": world.rejected["odd"]}
 
     run(scenario)
 
@@ -232,7 +232,7 @@ def test_continued_rejections_double_retry_after():
         spec = {"matchingPrecedence": 5, "priorityLevelConfiguration": {"name": "none"}, "rules": [rule]}
         world.objects.put(FLOW_SCHEMA, {"metadata": {"name": "x", "uid": "x"}, "spec": spec})
         asked, waits = creating(tenant("x")), []
-        world.spawn(world.request(asked, takes_s=100))  # alone, it may run, so none is refused for ever
+        world.spawn(world.request(asked, takes_s=100))  # alone, it may run, so none is rejected for ever
         await world.clock.advance(0.5)
         flow = world.flow.flow_of(asked)
         for _ in range(20):

@@ -118,7 +118,7 @@ def test_the_peers_certificate_reaches_authentication(folder):
 
 
 @pytest.mark.filterwarnings("ignore:ssl.TLSVersion")
-def test_old_protocols_are_refused(folder):
+def test_old_protocols_are_rejected(folder):
     async def scenario(port):
         old = client_context(folder)
         old.minimum_version = ssl.TLSVersion.TLSv1

@@ -33,7 +33,7 @@ def objects(page):
     return {(each["resource"], each["namespace"], each["name"]) for each in page["items"]}
 
 
-async def refused(question, message):
+async def rejected(question, message):
     with pytest.raises(Forbidden, match=message):
         await question
 
@@ -59,9 +59,9 @@ async def test_list_shows_a_kind_in_its_namespace_since_that_was_created():
             "ConfigMap"
         }
         assert [(await changes(ann, where))["items"] for where in ("b", "")] == [[], []]
-        await refused(changes(ann, "a", "secrets"), 'cannot list resource "secrets"')
-        await refused(changes(ann, "", "configmaps"), "at the cluster scope")
-        await refused(snapshot(ann, "b", revision=earlier, resource="configmaps"), 'in the namespace "b"')
+        await rejected(changes(ann, "a", "secrets"), 'cannot list resource "secrets"')
+        await rejected(changes(ann, "", "configmaps"), "at the cluster scope")
+        await rejected(snapshot(ann, "b", revision=earlier, resource="configmaps"), 'in the namespace "b"')
         assert ("configmaps", "a", "closed") in objects(await changes(admin, "a"))
 
 
@@ -75,17 +75,17 @@ async def test_get_shows_one_named_object_since_it_was_created():
         await cluster.advance()
         assert objects(await changes(ann, "a", "configmaps", "open")) == {("configmaps", "a", "open")}
         assert (await changes(ann, "a"))["items"] == []
-        await refused(changes(ann, "a", "configmaps"), "cannot list")
+        await rejected(changes(ann, "a", "configmaps"), "cannot list")
         for namespace, name in (("a", "closed"), ("a", "missing"), ("b", "open"), ("", "open")):
-            await refused(changes(ann, namespace, "configmaps", name), "cannot get")
+            await rejected(changes(ann, namespace, "configmaps", name), "cannot get")
         await admin.delete(core.CONFIG_MAP, "open", "a")
-        await refused(changes(ann, "a", "configmaps", "open"), "a deleted object")
+        await rejected(changes(ann, "a", "configmaps", "open"), "a deleted object")
         await cluster.apply([config_map("open", "a", k="2")])
         page = await changes(ann, "a", "configmaps", "open", detail="states")
         assert [each["after"]["data"] for each in page["items"]] == [{"k": "2"}]
         await admin.raw("DELETE", "/apis/rbac.authorization.k8s.io/v1/namespaces/a/rolebindings/ann-configmaps-role")
         await cluster.advance()
-        await refused(changes(ann, "a", "configmaps", "open"), "cannot get")
+        await rejected(changes(ann, "a", "configmaps", "open"), "cannot get")
 
 
 @asynchronous
@@ -96,7 +96,7 @@ async def test_nodes_and_anonymous_users_read_nothing_and_impersonation_applies(
         await cluster.advance()
         node = cluster.client_of("system:node:sim-1", "system:nodes")
         await node.get(core.CONFIG_MAP, "open", "a")
-        await refused(changes(node, "a", "configmaps", "open"), "cannot read the journal")
+        await rejected(changes(node, "a", "configmaps", "open"), "cannot read the journal")
 
         server = cluster._server
         with pytest.raises(NoJournal, match="system:anonymous"):

@@ -164,10 +164,10 @@ def test_eviction_spends_the_budget_and_stops_when_it_is_spent() -> None:
     assert budget["status"]["disruptionsAllowed"] == 0
     assert "web" in budget["status"]["disruptedPods"]
     world.objects.put(core.POD, pod())
-    with pytest.raises(TooManyRequests) as refused:
+    with pytest.raises(TooManyRequests) as rejected:
         world.evict()
-    assert refused.value.message == "Cannot evict pod as it would violate the pod's disruption budget."
-    assert refused.value.details == {
+    assert rejected.value.message == "Cannot evict pod as it would violate the pod's disruption budget."
+    assert rejected.value.details == {
         "causes": [
             {
                 "reason": "DisruptionBudget",
@@ -181,10 +181,10 @@ def test_unobserved_budget_returns_retry_after() -> None:
     world = World()
     world.objects.put(core.POD, pod())
     world.budget(observedGeneration=0, disruptionsAllowed=1)
-    with pytest.raises(TooManyRequests) as refused:
+    with pytest.raises(TooManyRequests) as rejected:
         world.evict()
-    assert refused.value.details is not None
-    assert refused.value.details["retryAfterSeconds"] == 10
+    assert rejected.value.details is not None
+    assert rejected.value.details["retryAfterSeconds"] == 10
 
 
 def test_unhealthy_or_pending_pod_can_be_evicted() -> None:

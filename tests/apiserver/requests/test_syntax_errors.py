@@ -1,4 +1,5 @@
-"""Bodies with invalid JSON or YAML are refused in Go's words: clients show them, and upstream's tests look for them."""
+"""Bodies with invalid JSON or YAML are rejected in Go's words: clients show them, and upstream's tests look for
+them."""
 
 import orjson
 import pytest
@@ -72,9 +73,9 @@ def test_every_rejected_body_has_an_error_message(text: str) -> None:
     ],
 )
 def test_yaml_syntax_error_messages(text: str, why: str) -> None:
-    with pytest.raises(Malformed) as refused:
+    with pytest.raises(Malformed) as rejected:
         decode_body(text.encode(), "application/yaml")
-    assert refused.value.message == why
+    assert rejected.value.message == why
 
 
 @pytest.mark.parametrize(

@@ -167,7 +167,7 @@ def test_list_kind_is_rejected_as_a_different_known_kind(in_cluster):
         ),
     ],
 )
-def test_a_patch_that_repeats_a_key_is_refused_when_strict(in_cluster, media, body, told):
+def test_a_patch_that_repeats_a_key_is_rejected_when_strict(in_cluster, media, body, told):
     async def scenario(plane):
         path, content_type = f"{MAPS}/m", f"application/{media}+json"
         await send(plane, "POST", MAPS, {"metadata": {"name": "m"}}, "application/json")

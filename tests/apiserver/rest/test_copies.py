@@ -131,8 +131,8 @@ def test_terminating_namespace_rejects_cached_creates(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         assert [(await _create(world, _pod()))[0] for _ in range(2)] == [201, 201]
         assert (await world.ask("root", "DELETE", _HOME)).status == 200
-        status, refusal = await _create(world, _pod())
-        assert status == 403 and "it is being terminated" in refusal["message"]
+        status, rejection = await _create(world, _pod())
+        assert status == 403 and "it is being terminated" in rejection["message"]
 
     within(tmp_path, scenario)
 

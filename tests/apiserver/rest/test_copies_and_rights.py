@@ -73,7 +73,7 @@ async def hook(world: World) -> None:
 
 
 NEVER = [{"name": "broken", "expression": "object.spec.nothing == 'x'"}]
-"""A condition that fails, so that the webhook refuses without being called."""
+"""A condition that fails, so that the webhook rejects without being called."""
 
 
 async def move_node(world: World) -> None:

@@ -35,13 +35,13 @@ def test_apply_without_create_permission_updates_but_does_not_create(tmp_path: P
     async def scenario(world: World) -> None:
         await _grant(world, "low", "get", "patch")
         assert (await _apply(world, "low", "c"))[0] == 200
-        status, refusal = await _apply(world, "low", "new")
+        status, rejection = await _apply(world, "low", "new")
         assert status == 403
-        assert refusal["message"] == (
+        assert rejection["message"] == (
             'configmaps "new" is forbidden: User "low" cannot create resource "configmaps" in API group "" in the '
             'namespace "team"'
         )
-        assert refusal["details"] == {"name": "new", "kind": "configmaps"}
+        assert rejection["details"] == {"name": "new", "kind": "configmaps"}
         assert (await world.ask("root", "GET", f"{HOME}/configmaps/new")).status == 404
 
     within(tmp_path, scenario)

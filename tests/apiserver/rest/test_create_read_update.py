@@ -62,7 +62,7 @@ def test_client_values_for_server_set_fields_are_ignored(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_taken_name_is_refused(in_cluster):
+def test_a_taken_name_is_rejected(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, config_map())
         with pytest.raises(AlreadyExists, match='configmaps "a" already exists'):
@@ -203,7 +203,7 @@ def test_namespace_of_a_cluster_scoped_object_is_dropped(in_cluster):
         ),
     ],
 )
-def test_another_kind_or_version_is_refused_in_upstreams_words(in_cluster, body, why):
+def test_another_kind_or_version_is_rejected_in_upstreams_words(in_cluster, body, why):
     async def scenario(plane):
         status, _, answer = await send(plane, "POST", "/api/v1/namespaces/default/configmaps", body)
         assert (status, answer["message"]) == (400, why)
@@ -265,7 +265,7 @@ def test_only_core_kinds_require_domain_qualified_finalizers(group, plural):
     assert any("fully qualified" in str(error) for error in errors) is (plural == "pods")
 
 
-def test_a_resource_version_at_creation_is_refused(in_cluster):
+def test_a_resource_version_at_creation_is_rejected(in_cluster):
     async def scenario(plane):
         wanted = config_map()
         wanted["metadata"]["resourceVersion"] = "3"
@@ -286,7 +286,7 @@ def test_malformed_resource_version_on_create_is_ignored(in_cluster, version):
     in_cluster(scenario)
 
 
-def test_a_resource_version_at_creation_is_refused_after_everything_else(in_cluster):
+def test_a_resource_version_at_creation_is_rejected_after_everything_else(in_cluster):
     async def scenario(plane):
         wanted = config_map() | {"data": {"not a key": ""}}
         wanted["metadata"]["resourceVersion"] = "3"
@@ -299,7 +299,7 @@ def test_a_resource_version_at_creation_is_refused_after_everything_else(in_clus
     in_cluster(scenario)
 
 
-def test_unknown_fields_are_dropped_with_a_warning_or_refused(in_cluster):
+def test_unknown_fields_are_dropped_with_a_warning_or_rejected(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps"
         wanted = config_map() | {"datum": 1}
@@ -328,7 +328,7 @@ def test_equal_bodies_create_independent_objects(in_cluster):
     in_cluster(scenario)
 
 
-def test_duplicate_fields_are_refused_when_strict(in_cluster):
+def test_duplicate_fields_are_rejected_when_strict(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps?fieldValidation=Strict"
         body = b'{"metadata":{"name":"a"},"data":{"k":"1","k":"2"}}'
@@ -445,8 +445,8 @@ def test_some_kinds_require_a_resource_version_on_update(in_cluster):
     async def scenario(plane):
         path = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
         _, _, made = await send(plane, "POST", path, {"metadata": {"name": "a"}})
-        _, _, refused = await send(plane, "PUT", f"{path}/a", {"metadata": {"name": "a"}})
-        assert refused["message"] == (
+        _, _, rejected = await send(plane, "PUT", f"{path}/a", {"metadata": {"name": "a"}})
+        assert rejected["message"] == (
             'leases.coordination.k8s.io "a" is invalid: metadata.resourceVersion: Invalid value: 0: must be specified '
             "for an update"
         )
@@ -584,7 +584,7 @@ def test_patch_of_a_missing_object_is_not_found(in_cluster):
     in_cluster(scenario)
 
 
-def test_an_unknown_patch_type_is_refused(in_cluster):
+def test_an_unknown_patch_type_is_rejected(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, config_map())
         path = "/api/v1/namespaces/default/configmaps/a"
@@ -684,8 +684,8 @@ def test_scale_apply_owns_the_replicas(in_cluster):
         wanted = {"apiVersion": "apps/v1", "kind": "Deployment", **deployment()}
         await send(plane, "PATCH", f"{path}?fieldManager=m", wanted, **form)
         scale = {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": {"name": "d"}, "spec": {"replicas": 5}}
-        status, _, refused = await send(plane, "PATCH", f"{path}/scale?fieldManager=s", scale, **form)
-        assert status == 409 and refused["message"].endswith('conflict with "m": .spec.replicas')
+        status, _, rejected = await send(plane, "PATCH", f"{path}/scale?fieldManager=s", scale, **form)
+        assert status == 409 and rejected["message"].endswith('conflict with "m": .spec.replicas')
         status, _, shown = await send(plane, "PATCH", f"{path}/scale?fieldManager=s&force=true", scale, **form)
         assert status == 200 and shown["spec"] == {"replicas": 5}
         entries = (await plane.client.get(DEPLOYMENT, "d", "default"))["metadata"]["managedFields"]
@@ -737,7 +737,7 @@ def test_pods_of_a_kubelet_are_found_by_node(in_cluster):
 
 
 def test_strategic_patch_of_a_scale_ignores_the_kind(in_cluster):
-    """Ansible does this: it sends the kind that is scaled. Other patches would change the type, and are refused."""
+    """Ansible does this: it sends the kind that is scaled. Other patches would change the type, and are rejected."""
 
     async def scenario(plane):
         await plane.client.create(DEPLOYMENT, deployment())

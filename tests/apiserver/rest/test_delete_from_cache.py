@@ -150,7 +150,7 @@ def test_no_op_delete_is_checked_against_the_newest_state(with_shared_store, ver
 
 
 class Guard:
-    """Refuses to delete objects with a certain label, and counts how often it was asked."""
+    """Rejects to delete objects with a certain label, and counts how often it was asked."""
 
     def __init__(self):
         self.asked = []

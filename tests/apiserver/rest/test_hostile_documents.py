@@ -1,4 +1,4 @@
-"""Patches, tokens and selectors with any content lead to a document, or to a refusal in the API's words."""
+"""Patches, tokens and selectors with any content lead to a document, or to a rejection in the API's words."""
 
 import copy
 from typing import Any
@@ -44,7 +44,7 @@ POD = {
 CHECKED = settings(max_examples=200, deadline=None, derandomize=True)
 
 
-def refused_or_written(apply: Any, document: Any, patch: Any) -> Any:
+def rejected_or_written(apply: Any, document: Any, patch: Any) -> Any:
     before = copy.deepcopy(document)
     try:
         patched = apply(document, patch)
@@ -60,13 +60,13 @@ def refused_or_written(apply: Any, document: Any, patch: Any) -> Any:
 @CHECKED
 @given(DOCUMENTS, OPERATIONS | VALUES)
 def test_any_json_patch(document: Any, patch: Any) -> None:
-    refused_or_written(json_patch.apply, document, patch)
+    rejected_or_written(json_patch.apply, document, patch)
 
 
 @CHECKED
 @given(DOCUMENTS, VALUES)
 def test_any_merge_patch_is_idempotent(document: Any, patch: Any) -> None:
-    patched = refused_or_written(merge.apply, document, patch)
+    patched = rejected_or_written(merge.apply, document, patch)
     if patched is not None:
         assert merge.apply(patched, patch) == patched
 
@@ -74,7 +74,7 @@ def test_any_merge_patch_is_idempotent(document: Any, patch: Any) -> None:
 @settings(max_examples=400, deadline=None, derandomize=True)
 @given(st.fixed_dictionaries({}, optional={"metadata": VALUES, "spec": DOCUMENTS, "$patch": VALUES, "a": VALUES}))
 def test_any_strategic_patch(patch: Any) -> None:
-    refused_or_written(lambda pod, wanted: strategic.apply(pod, wanted, core.POD), POD, patch)
+    rejected_or_written(lambda pod, wanted: strategic.apply(pod, wanted, core.POD), POD, patch)
 
 
 @CHECKED

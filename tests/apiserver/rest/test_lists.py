@@ -208,10 +208,10 @@ def test_future_revision_waits_and_then_times_out(in_cluster):
         assert not reading.done()
         await fill(plane, 1)
         assert names(await reading) == ["c00"]
-        refused = asyncio.create_task(plane.client.list(CONFIG_MAP, "default", resource_version="999999"))
+        rejected = asyncio.create_task(plane.client.list(CONFIG_MAP, "default", resource_version="999999"))
         await plane.clock.advance(4)
         with pytest.raises(StatusError, match="Too large resource version: 999999") as caught:
-            await refused
+            await rejected
         assert caught.value.status_code == 504
 
     in_cluster(scenario)
@@ -248,7 +248,7 @@ def test_future_revision_waits_and_then_times_out(in_cluster):
         ),
     ],
 )
-def test_options_are_refused_in_upstreams_words(in_cluster, query, why):
+def test_options_are_rejected_in_upstreams_words(in_cluster, query, why):
     async def scenario(plane):
         path = f"/api/v1/namespaces/default/configmaps?{query}"
         _, _, body = await plane.client.raw("GET", path, b"", {})
@@ -324,7 +324,7 @@ def test_odd_options_are_answered_as_upstream_answers_them(in_cluster, method, p
         ),
     ],
 )
-def test_options_of_deletion_are_refused_in_upstreams_words(in_cluster, query, why):
+def test_options_of_deletion_are_rejected_in_upstreams_words(in_cluster, query, why):
     async def scenario(plane):
         _, _, body = await plane.client.raw("DELETE", f"{CONFIG_MAPS}/a?{query}")
         assert orjson.loads(body)["message"] == why
@@ -371,9 +371,9 @@ def test_full_page_has_a_continue_token_if_any_object_follows(in_cluster, query,
 )
 def test_continue_token_is_decoded_like_a_go_struct(document, why):
     token = base64.urlsafe_b64encode(document).decode().rstrip("=")
-    with pytest.raises(BadRequest) as refused:
+    with pytest.raises(BadRequest) as rejected:
         decode_token(token)
-    assert f"continue key is not valid: {why}" in refused.value.message
+    assert f"continue key is not valid: {why}" in rejected.value.message
 
 
 @pytest.mark.parametrize("namespace", [None, "default"])

@@ -1,4 +1,4 @@
-"""Options of writes and deletions: which are refused, in which order, and with which messages."""
+"""Options of writes and deletions: which are rejected, in which order, and with which messages."""
 
 import pytest
 
@@ -10,14 +10,14 @@ from kajitori.apiserver.rest.options import patch_options, write_options
 JSON = "application/json"
 
 
-def refused(call):
+def rejected(call):
     with pytest.raises(Invalid) as caught:
         call()
     return str(caught.value).partition("is invalid: ")[2]
 
 
 def test_field_manager_is_validated_first_and_field_validation_last():
-    said = refused(lambda: write_options(Query("fieldValidation=y&dryRun=x&fieldManager=%00")))
+    said = rejected(lambda: write_options(Query("fieldValidation=y&dryRun=x&fieldManager=%00")))
     assert said == (
         '[fieldManager: Invalid value: "\\x00": invalid character U+0000 (at position 0), '
         'dryRun: Unsupported value: ["x"]: supported values: "All", '
@@ -26,7 +26,7 @@ def test_field_manager_is_validated_first_and_field_validation_last():
 
 
 def test_each_unprintable_character_of_a_manager_is_reported_with_its_offset():
-    said = refused(lambda: write_options(Query("fieldManager=%C3%A9%0A%E2%80%8B")))
+    said = rejected(lambda: write_options(Query("fieldManager=%C3%A9%0A%E2%80%8B")))
     shown = '"é\\n\\u200b"'
     assert said == (
         f"[fieldManager: Invalid value: {shown}: invalid character U+000A (at position 2), "
@@ -36,22 +36,22 @@ def test_each_unprintable_character_of_a_manager_is_reported_with_its_offset():
 
 def test_a_manager_is_measured_in_bytes():
     assert write_options(Query("fieldManager=" + "%C3%A9" * 64)).manager == "é" * 64
-    said = refused(lambda: write_options(Query("fieldManager=" + "%C3%A9" * 65)))
+    said = rejected(lambda: write_options(Query("fieldManager=" + "%C3%A9" * 65)))
     assert said == "fieldManager: Too long: may not be more than 128 bytes"
 
 
 @pytest.mark.parametrize("query", ["force=true", "force=false", "force="])
 def test_force_is_allowed_only_for_apply(query):
-    said = refused(lambda: patch_options(Query(query), apply=False))
+    said = rejected(lambda: patch_options(Query(query), apply=False))
     assert said == "force: Forbidden: may not be specified for non-apply patch"
     assert patch_options(Query(f"{query}&fieldManager=m"), apply=True).force == (query != "force=false")
 
 
 def test_apply_requires_a_field_manager_before_other_errors():
-    assert refused(lambda: patch_options(Query(""), apply=True)) == (
+    assert rejected(lambda: patch_options(Query(""), apply=True)) == (
         "fieldManager: Required value: is required for apply patch"
     )
-    assert refused(lambda: patch_options(Query("dryRun=x"), apply=True)).startswith("[fieldManager: Required value")
+    assert rejected(lambda: patch_options(Query("dryRun=x"), apply=True)).startswith("[fieldManager: Required value")
 
 
 @pytest.mark.parametrize(
@@ -103,17 +103,19 @@ def test_delete_options_are_known_in_every_version(version):
 
 
 def test_propagation_policy_with_orphan_dependents_reports_both_errors():
-    said = refused(lambda: delete_options(Query(""), b'{"propagationPolicy":"","orphanDependents":true}', JSON))
+    said = rejected(lambda: delete_options(Query(""), b'{"propagationPolicy":"","orphanDependents":true}', JSON))
     assert said == (
         '[propagationPolicy: Invalid value: "": orphanDependents and deletionPropagation cannot be both set, '
         'propagationPolicy: Unsupported value: "": supported values: "Foreground", "Background", "Orphan", "nil"]'
     )
-    said = refused(lambda: delete_options(Query(""), b'{"dryRun":["x"],"propagationPolicy":"Bogus"}', JSON))
+    said = rejected(lambda: delete_options(Query(""), b'{"dryRun":["x"],"propagationPolicy":"Bogus"}', JSON))
     assert said.index("propagationPolicy") < said.index("dryRun")
 
 
-def test_an_empty_policy_is_refused_by_the_query_too():
-    assert refused(lambda: delete_options(Query("propagationPolicy="), b"", JSON)).startswith("propagationPolicy: Unsu")
+def test_an_empty_policy_is_rejected_by_the_query_too():
+    assert rejected(lambda: delete_options(Query("propagationPolicy="), b"", JSON)).startswith(
+        "propagationPolicy: Unsu"
+    )
 
 
 def test_empty_precondition_is_still_enforced():

@@ -1,4 +1,4 @@
-"""Invalid bodies of patches are refused with the messages of a live v1.36 API server."""
+"""Invalid bodies of patches are rejected with the messages of a live v1.36 API server."""
 
 import pytest
 

@@ -33,9 +33,9 @@ def test_field_added_by_defaulting_is_not_a_client_change() -> None:
     assert new["spec"] != old["spec"]
     check_update(POD, new, old)
     new["spec"]["hostNetwork"] = True
-    with pytest.raises(Invalid, match="pod updates may not change fields") as refused:
+    with pytest.raises(Invalid, match="pod updates may not change fields") as rejected:
         check_update(POD, new, old)
-    assert "ClusterFirst" not in str(refused.value)
+    assert "ClusterFirst" not in str(rejected.value)
 
 
 def test_stored_invalid_value_blocks_neither_status_updates_nor_deletion() -> None:
@@ -52,11 +52,11 @@ def test_stored_invalid_value_blocks_neither_status_updates_nor_deletion() -> No
         check_update(POD, new, old)
 
 
-def test_a_new_error_is_refused_beside_one_that_was_stored() -> None:
+def test_a_new_error_is_rejected_beside_one_that_was_stored() -> None:
     old = stored_pod()
     old["spec"]["runtimeClassName"] = ""
     new = deepcopy(old)
     new["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
-    with pytest.raises(Invalid, match=r"must set spec\.nodeName") as refused:
+    with pytest.raises(Invalid, match=r"must set spec\.nodeName") as rejected:
         check_update(POD, new, old)
-    assert "runtimeClassName" not in str(refused.value)
+    assert "runtimeClassName" not in str(rejected.value)

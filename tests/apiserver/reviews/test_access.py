@@ -119,9 +119,9 @@ def test_role_cannot_grant_permissions_that_its_author_lacks() -> None:
     hooks = RoleHooks(rbac.ROLE, authorizer, authorizer)
     rules = [{"verbs": ["get", "delete"], "apiGroups": [""], "resources": ["pods"]}]
     role = {"metadata": {"name": "r", "namespace": "default"}, "rules": rules}
-    with pytest.raises(Forbidden) as refused:
+    with pytest.raises(Forbidden) as rejected:
         asyncio.run(hooks.before_create(role, WriteContext(JANE)))
-    assert refused.value.message == (
+    assert rejected.value.message == (
         'roles.rbac.authorization.k8s.io "r" is forbidden: user "jane" (groups=["dev"]) is attempting to grant RBAC '
         'permissions not currently held:\n{APIGroups:[""], Resources:["pods"], Verbs:["delete"]}'
     )

@@ -80,9 +80,9 @@ def test_additional_service_cidrs_may_be_of_either_family() -> None:
 def test_requested_ip_is_allocated_once_and_released_with_its_service() -> None:
     world = World()
     world.create(service("dns", clusterIP="10.96.0.10"))
-    with pytest.raises(Invalid) as refused:
+    with pytest.raises(Invalid) as rejected:
         world.create(service("other", clusterIP="10.96.0.10"))
-    assert refused.value.message == (
+    assert rejected.value.message == (
         'Service "other" is invalid: spec.clusterIPs: Invalid value: ["10.96.0.10"]: '
         "failed to allocate IP 10.96.0.10: provided IP is already allocated"
     )

@@ -122,7 +122,7 @@ def test_value_requested_at_two_servers_is_allocated_once() -> None:
             await b.create("d", type="NodePort", ports=ports)
         await settled()
         assert {"10.96.0.20", "30100"} <= claimed(store)
-        assert len(claimed(store)) == 3  # no claim is left of the refused Service
+        assert len(claimed(store)) == 3  # no claim is left of the rejected Service
 
     play(scenario)
 

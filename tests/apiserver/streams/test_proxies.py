@@ -114,7 +114,7 @@ def test_proxy_rejects_loopback_and_link_local_addresses(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(
-    ("name", "refusal"),
+    ("name", "rejection"),
     [
         ("web", NotFound('services "web" not found')),
         ("empty", ServiceUnavailable('no endpoints available for service "empty"')),
@@ -125,7 +125,7 @@ def test_proxy_rejects_loopback_and_link_local_addresses(tmp_path: Path) -> None
         ("outside:no", ServiceUnavailable('no endpoints available for service "outside:no"')),
     ],
 )
-def test_service_proxy_reaches_only_pods(tmp_path: Path, name: str, refusal: StatusError) -> None:
+def test_service_proxy_reaches_only_pods(tmp_path: Path, name: str, rejection: StatusError) -> None:
     """Otherwise a user who may write EndpointSlices could make the server connect to any address."""
     world = World(tmp_path)
     endpoints = [
@@ -141,6 +141,6 @@ def test_service_proxy_reaches_only_pods(tmp_path: Path, name: str, refusal: Sta
             labelled = {**meta, "labels": {"kubernetes.io/service-name": service}}
             ports = [{"name": "h", "port": 1}]
             world.objects.put(discovery.ENDPOINT_SLICE, {"metadata": labelled, "ports": ports, "endpoints": slices})
-    with pytest.raises(type(refusal)) as refused:
+    with pytest.raises(type(rejection)) as rejected:
         asyncio.run(world.ask("proxy", plural="services", name=name, rest="/"))
-    assert refused.value.message == refusal.message
+    assert rejected.value.message == rejection.message

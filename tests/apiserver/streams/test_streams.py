@@ -83,22 +83,22 @@ def test_followed_log_ends_when_the_client_disconnects(tmp_path: Path) -> None:
     asyncio.run(scenario())
 
 
-def test_a_websocket_of_an_unknown_protocol_is_refused_before_the_kubelet_is_asked(tmp_path: Path) -> None:
+def test_a_websocket_of_an_unknown_protocol_is_rejected_before_the_kubelet_is_asked(tmp_path: Path) -> None:
     headers = upgrade_to("v4.channel.k8s.io")
     with pytest.raises(BadRequest, match=r"use binary\.k8s\.io, base64\.binary\.k8s\.io"):
         asyncio.run(World(tmp_path).ask("log", headers=headers))
 
 
-def test_a_refused_log_becomes_a_status(tmp_path: Path) -> None:
+def test_a_rejected_log_becomes_a_status(tmp_path: Path) -> None:
     world = World(tmp_path)
     message = b'container "app" in pod "web" is waiting to start: ContainerCreating'
     head = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\ncontent-length: %d\r\n\r\n" % len(message)
 
     async def scenario() -> None:
         async with world.kubelet(answering(head + message)):
-            with pytest.raises(BadRequest) as refused:
+            with pytest.raises(BadRequest) as rejected:
                 await world.ask("log")
-            assert refused.value.message == message.decode()
+            assert rejected.value.message == message.decode()
 
     asyncio.run(scenario())
 
@@ -204,10 +204,10 @@ def test_unreachable_kubelet_is_reported(tmp_path: Path) -> None:
     }
     world.objects.put(core.NODE, {"metadata": {"name": "n1"}, "status": status})
     headers = {"connection": "Upgrade", "upgrade": "websocket"}
-    refused = "dial tcp 127.0.0.1:1: connect: connection refused"
+    rejected = "dial tcp 127.0.0.1:1: connect: connection refused"
     for subresource, query, said in (
-        ("exec", "command=ls&stdout=1", f"error dialing backend: {refused}"),
-        ("log", "tailLines=1", f'Get "https://127.0.0.1:1/containerLogs/default/web/app?tailLines=1": {refused}'),
+        ("exec", "command=ls&stdout=1", f"error dialing backend: {rejected}"),
+        ("log", "tailLines=1", f'Get "https://127.0.0.1:1/containerLogs/default/web/app?tailLines=1": {rejected}'),
     ):
         with pytest.raises(StatusError) as failed:
             asyncio.run(world.ask(subresource, query, headers=headers if subresource == "exec" else {}))
@@ -229,9 +229,9 @@ def test_container_selection() -> None:
         "spec": {"containers": [{"name": "a"}, {"name": "b"}], "initContainers": [{"name": "i"}]},
     }
     assert container_of(pod, "i") == "i"
-    with pytest.raises(BadRequest) as refused:
+    with pytest.raises(BadRequest) as rejected:
         container_of(pod, "")
-    assert refused.value.message == (
+    assert rejected.value.message == (
         "a container name must be specified for pod p, choose one of: [a b] or one of the init containers: [i]"
     )
     with pytest.raises(BadRequest, match="container x is not valid for pod p"):
@@ -319,12 +319,12 @@ def test_a_v5_client_is_understood_by_a_kubelet_that_speaks_spdy(tmp_path: Path)
 )
 def test_v5_client_gets_the_reason_for_a_failed_command_start(tmp_path: Path, reachable: bool, said: str) -> None:
     world = World(tmp_path)
-    refusal = b'HTTP/1.1 404 Not Found\r\ncontent-length: 27\r\n\r\ncontainer not found ("app")'
+    rejection = b'HTTP/1.1 404 Not Found\r\ncontent-length: 27\r\n\r\ncontainer not found ("app")'
 
     async def scenario() -> bytes:
         headers = upgrade_to("v5.channel.k8s.io")
         query = "command=tr&stdout=1&stderr=1"
-        async with world.session(answering(refusal), "exec", query, headers, reachable) as (reader, _):
+        async with world.session(answering(rejection), "exec", query, headers, reachable) as (reader, _):
             return await reader.read()
 
     head, _, frames = asyncio.run(scenario()).partition(b"\r\n\r\n")

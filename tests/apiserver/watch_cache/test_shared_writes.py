@@ -48,7 +48,7 @@ def test_subscribers_see_what_is_stored(tmp_path: Path, monkeypatch: pytest.Monk
 
 
 def test_write_from_another_server_is_decoded(tmp_path: Path) -> None:
-    """Another server's write may come between this server's attempt and the store's refusal of it."""
+    """Another server's write may come between this server's attempt and the store's rejection of it."""
 
     async def scenario(world: World) -> None:
         cache, key = world.server.cache, "/registry/core/configmaps/other/x"

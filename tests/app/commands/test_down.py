@@ -15,7 +15,7 @@ from kajitori.app.commands.down import down
 from kajitori.cli.interface import CommandError
 from kajitori.credentials.prepare import prepare
 from kajitori.datadir import data_dir
-from kajitori.datadir.data_dir import is_ours, refuse_foreign, refuse_unmountable
+from kajitori.datadir.data_dir import is_ours, reject_foreign, reject_unmountable
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running
 from kajitori.datadir.record import ClusterRecord, write_record
@@ -65,7 +65,7 @@ def test_foreign_directory_is_rejected_by_up_and_down(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="no cluster in"):
         down(tmp_path, purge=True)
     with pytest.raises(CommandError, match="not a Kajitori data directory"):
-        refuse_foreign(Layout(tmp_path))
+        reject_foreign(Layout(tmp_path))
     assert (tmp_path / "logs").exists()
 
 
@@ -126,9 +126,9 @@ def test_orphans_of_release_d4ccf4ad_are_recognized_by_their_command_line(layout
 
 
 @pytest.mark.parametrize("name", ["a:b", "a,b", 'a"b'])
-def test_a_path_that_overlayfs_cannot_take_is_refused(tmp_path: Path, name: str) -> None:
+def test_a_path_that_overlayfs_cannot_take_is_rejected(tmp_path: Path, name: str) -> None:
     with pytest.raises(CommandError, match="overlayfs"):
-        refuse_unmountable(Layout(tmp_path / name))
+        reject_unmountable(Layout(tmp_path / name))
 
 
 def test_file_in_place_of_the_data_directory_is_reported(tmp_path: Path) -> None:
@@ -234,4 +234,4 @@ def test_a_purge_can_keep_volumes_for_the_next_cluster(layout: Layout, volume: P
     (snapshot := layout.volumes / "snapshot-1").mkdir()
     down(layout.root, purge=True, keep_volumes=True)
     assert sorted(layout.root.rglob("*")) == [layout.volumes, volume, volume / "orders", snapshot]
-    refuse_foreign(layout)
+    reject_foreign(layout)

@@ -29,7 +29,7 @@ def test_given_options_override_saved_ones() -> None:
     assert record_of(given, before) == ClusterRecord(nodes=1)
 
 
-def test_an_unknown_store_is_refused() -> None:
+def test_an_unknown_store_is_rejected() -> None:
     with pytest.raises(CommandError, match="--store files: unknown"):
         record_of(UpOptions(data_dir=DATA, given={"store": "files"}), ClusterRecord())
 

@@ -123,7 +123,7 @@ def test_signing_ca_is_shared_or_per_signer() -> None:
         server_loops((*serving, "--cluster-signing-cert-file=/ca.crt", "--cluster-signing-key-file=/ca.key"))
 
 
-def test_files_that_cannot_sign_are_refused_at_the_start(tmp_path: Path) -> None:
+def test_files_that_cannot_sign_are_rejected_at_the_start(tmp_path: Path) -> None:
     authority, other = (pki.create_authority(name, 1.8e9) for name in ("mine", "other"))
     certificate, key = tmp_path / "ca.crt", tmp_path / "ca.key"
     certificate.write_bytes(authority.certificate)

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.commands.up import record_of
-from kajitori.app.settings.kubelet import read_settings, refuse_impossible
+from kajitori.app.settings.kubelet import read_settings, reject_impossible
 from kajitori.app.settings.kubelet_table import FIELDS
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.configuration.support import Support, markdown
@@ -150,10 +150,10 @@ def test_error_is_one_line_and_names_the_file(tmp_path: Path, text: str, line: s
 def test_more_than_the_machine_has_cannot_be_reserved(tmp_path: Path) -> None:
     machine = replace(read_machine(tmp_path), cpus=2)
     some = read_settings(written(tmp_path, f"{HEAD}kubeReserved: {{cpu: '1'}}"))
-    refuse_impossible("file", some, machine, config())
+    reject_impossible("file", some, machine, config())
     whole = read_settings(written(tmp_path, f"{HEAD}kubeReserved: {{cpu: '2'}}"))
     with pytest.raises(CommandError, match="leave pods no cpu: this machine has 2"):
-        refuse_impossible("file", whole, machine, config())
+        reject_impossible("file", whole, machine, config())
 
 
 def test_a_cluster_remembers_the_file() -> None:

@@ -32,10 +32,10 @@ def test_running_process_is_healthy(tmp_path: Path, monkeypatch) -> None:
 def test_component_that_is_not_running_is_probed_at_upstreams_port(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(components, "SCHEDULER_PORT", 1)
     monkeypatch.setattr(components, "CONTROLLERS_PORT", 1)
-    refused = 'Get "https://127.0.0.1:1/healthz": dial tcp 127.0.0.1:1: connect: connection refused'
-    assert found(tmp_path, ClusterRecord())["scheduler"] == refused
+    rejected = 'Get "https://127.0.0.1:1/healthz": dial tcp 127.0.0.1:1: connect: connection refused'
+    assert found(tmp_path, ClusterRecord())["scheduler"] == rejected
     write_state(Layout(tmp_path), "controllers", PartState(2**22 + 1, 0.0, 0))
     assert not processes.is_part(PartState(2**22 + 1, 0.0, 0), Layout(tmp_path))
     says = found(tmp_path, ClusterRecord(disable=("scheduler",)))
-    assert says["scheduler"] == refused
+    assert says["scheduler"] == rejected
     assert says["controller-manager"].startswith("the process controllers (pid 4194305) is not running: see ")

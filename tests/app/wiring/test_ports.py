@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kajitori.app.wiring.ports import Claim, claims, refuse_taken_ports
+from kajitori.app.wiring.ports import Claim, claims, reject_taken_ports
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.record import ClusterRecord
 
@@ -24,12 +24,12 @@ def test_a_taken_port_names_its_use_and_the_remedy(taken: tuple[socket.SocketKin
     kind, port = taken
     claim = Claim("the DNS server", "10.89.0.1", port, kind=kind)
     with pytest.raises(CommandError, match=f"port {port} of the DNS server is in use.*ss -.*stop that process"):
-        refuse_taken_ports([claim])
+        reject_taken_ports([claim])
 
 
-def test_one_port_for_two_uses_is_refused() -> None:
+def test_one_port_for_two_uses_is_rejected() -> None:
     with pytest.raises(CommandError, match=r"both the API server and the Ingress \(HTTP\).*--http-port"):
-        refuse_taken_ports([Claim("the API server", "127.0.0.1", 0), Claim("the Ingress (HTTP)", "", 0, "--http-port")])
+        reject_taken_ports([Claim("the API server", "127.0.0.1", 0), Claim("the Ingress (HTTP)", "", 0, "--http-port")])
 
 
 def test_a_control_plane_alone_claims_its_own_port_on_loopback() -> None:
@@ -55,13 +55,13 @@ def test_port_is_claimed_in_each_ip_family() -> None:
     assert {(port, address) for port in (80, 443, 6443) for address in ("0.0.0.0", "::")} <= addresses
 
 
-def test_a_port_that_is_taken_in_one_family_is_refused() -> None:
+def test_a_port_that_is_taken_in_one_family_is_rejected() -> None:
     with socket.socket(socket.AF_INET6) as holder:
         holder.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         holder.bind(("::1", 0))
         holder.listen()
         port = holder.getsockname()[1]
         wanted = [Claim("the Ingress (HTTP)", address, port, "--http-port") for address in ("127.0.0.1", "::")]
-        refuse_taken_ports(wanted[:1])
+        reject_taken_ports(wanted[:1])
         with pytest.raises(CommandError, match=f"port {port} of the Ingress"):
-            refuse_taken_ports(wanted)
+            reject_taken_ports(wanted)

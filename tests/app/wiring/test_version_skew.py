@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.app.wiring.version_skew import refuse_distant_server, refuse_older_server, releases_apart
+from kajitori.app.wiring.version_skew import reject_distant_server, reject_older_server, releases_apart
 from kajitori.cli.interface import CommandError
 from kajitori.kit.version import VERSION, release_of
 from kajitori.testing.cluster import ControlPlane
@@ -31,9 +31,9 @@ def test_node_newer_than_a_server_is_rejected() -> None:
     async def main() -> None:
         async with ControlPlane() as plane:
             for own in (VERSION, "v1.35.0+kajitori0.0.9"):
-                await refuse_older_server(plane.client, "192.0.2.1:6443", own)
+                await reject_older_server(plane.client, "192.0.2.1:6443", own)
             with pytest.raises(CommandError, match=r"192\.0\.2\.1:6443 still has .*: upgrade all servers first"):
-                await refuse_older_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")
+                await reject_older_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")
 
     asyncio.run(main())
 
@@ -54,11 +54,11 @@ def test_the_releases_between_two_versions_are_counted(one: str, other: str, rel
     assert releases_apart(one, other) == releases_apart(other, one) == releases
 
 
-def test_a_server_two_releases_away_from_another_is_refused() -> None:
+def test_a_server_two_releases_away_from_another_is_rejected() -> None:
     async def main() -> None:
         async with ControlPlane() as plane:
-            await refuse_distant_server(plane.client, "192.0.2.1:6443", VERSION)
+            await reject_distant_server(plane.client, "192.0.2.1:6443", VERSION)
             with pytest.raises(CommandError, match="one release at a time"):
-                await refuse_distant_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")
+                await reject_distant_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")
 
     asyncio.run(main())

@@ -340,14 +340,14 @@ def test_ambiguous_selector_disables_both_autoscalers(loops: Any) -> None:
 
 def test_target_is_scaled_despite_concurrent_writes(loops: Any) -> None:
     Adapters(loops)
-    refusals = [Conflict("the object has been modified")] * 2
+    rejections = [Conflict("the object has been modified")] * 2
 
-    def refuse(verb: str, resource: Any, _: Any) -> None:
-        if verb == "update" and resource is DEPLOYMENT and refusals:
-            raise refusals.pop()
+    def reject(verb: str, resource: Any, _: Any) -> None:
+        if verb == "update" and resource is DEPLOYMENT and rejections:
+            raise rejections.pop()
 
     async def scenario() -> None:
-        loops.api.refuse = refuse
+        loops.api.reject = reject
         start(loops, 2, make_autoscaler())
         await loops.settle(16)
         assert size(loops) == 4

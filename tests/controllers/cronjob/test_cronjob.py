@@ -82,7 +82,7 @@ def test_schedule_continues_when_daylight_saving_time_ends(schedule: str, expect
     assert moments == expected
 
 
-def test_an_unknown_zone_is_refused() -> None:
+def test_an_unknown_zone_is_rejected() -> None:
     with pytest.raises(UnknownTimeZone):
         zone_of("Moon/Base")
 

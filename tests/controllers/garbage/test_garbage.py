@@ -207,11 +207,11 @@ def test_custom_resources_are_owners_and_dependents_too(loops: Any) -> None:
 def test_unlistable_kind_does_not_block_collection_forever(loops: Any) -> None:
     loops.api.kinds = [*KINDS, WIDGET]
 
-    def refuse(verb: str, resource: Resource, obj: Any) -> None:
+    def reject(verb: str, resource: Resource, obj: Any) -> None:
         if resource.plural == WIDGET.plural and verb == "list":
             raise ServiceUnavailable("conversion webhook failed")
 
-    loops.api.refuse = refuse
+    loops.api.reject = reject
 
     async def scenario() -> None:
         loops.api.put(SECRET, make("late", owner("never-there")))

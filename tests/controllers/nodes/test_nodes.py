@@ -141,12 +141,12 @@ def test_an_owner_that_replaces_evicted_pods_on_their_node_is_slowed_down(loops:
     owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "rs", "uid": "rs", "controller": True}
     tried = set[str]()
 
-    def refuse(verb: str, resource: Resource, obj: Any) -> None:
+    def reject(verb: str, resource: Resource, obj: Any) -> None:
         if fails_first and resource is POD and obj is not None and obj["metadata"]["name"] not in tried:
             tried.add(obj["metadata"]["name"])
             raise Conflict("changed meanwhile")
 
-    loops.api.refuse = refuse
+    loops.api.reject = reject
 
     async def scenario() -> None:
         loops.api.put(NODE, make_node("n1", taints=[TAINT]))
@@ -250,9 +250,9 @@ def test_api_server_outage_does_not_mark_nodes_unknown(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, make_node("n1"))
         await loops.settle(5)
-        loops.api.refuse = away
+        loops.api.reject = away
         await loops.settle(70)
-        loops.api.refuse = lambda *_: None
+        loops.api.reject = lambda *_: None
         await loops.settle(9)
         renew(loops, "n1")
         await loops.settle(30)
@@ -434,7 +434,7 @@ def test_terminating_unscheduled_pod_is_failed_and_removed(loops: Any) -> None:
             phases.append(obj["status"]["phase"])
 
     async def scenario() -> None:
-        loops.api.refuse = watch
+        loops.api.reject = watch
         pod = make_pod(node="")
         pod["metadata"]["deletionTimestamp"] = timestamp(NOW_S)
         pod["status"] = {"phase": "Pending"}

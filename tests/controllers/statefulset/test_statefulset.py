@@ -209,7 +209,7 @@ def test_pods_and_claims_come_in_order_and_claims_outlive_them(loops: Any) -> No
 
 
 def test_rejected_claim_is_reported(loops: Any) -> None:
-    def refuse(verb: str, resource: Any, _obj: Any) -> None:
+    def reject(verb: str, resource: Any, _obj: Any) -> None:
         if (verb, resource) == ("create", PERSISTENT_VOLUME_CLAIM):
             raise Forbidden("exceeded quota: small")
 
@@ -217,7 +217,7 @@ def test_rejected_claim_is_reported(loops: Any) -> None:
         loops.api.put(STATEFUL_SET, make_set(1))
         await loops.settle()
 
-    loops.api.refuse = refuse
+    loops.api.reject = reject
     loops.run([StatefulSetController], scenario)
     claim = "Create Claim data-db-0 for Pod db-0 in StatefulSet db failed error: exceeded quota: small"
     assert f"FailedCreate: {claim}" in loops.api.events()

@@ -65,13 +65,13 @@ def test_systemd_and_the_files_get_the_same_values_version_1(tmp_path: Path, bus
         (tmp_path / "fs" / controller).mkdir(parents=True)
     asyncio.run(set_cgroup("/a.slice", HALF_A_CORE, tmp_path / "fs"))
     asyncio.run(set_cgroup("/a.slice", Resources(), tmp_path / "fs"))
-    started, refused, changed = busctl.read_text().splitlines()
+    started, rejected, changed = busctl.read_text().splitlines()
     limits = (
         "CPUShares t 512 CPUQuotaPerSecUSec t 510000 CPUQuotaPeriodUSec t 100000 MemoryLimit t 1048576 TasksMax t 9"
     )
     assert started.startswith("StartTransientUnit ssa(sv)a(sa(sv)) a.slice replace 10 DefaultDependencies b false ")
     assert started.endswith(f"{limits} 0")
-    assert refused.startswith("StartTransientUnit")
+    assert rejected.startswith("StartTransientUnit")
     infinity = 2**64 - 1
     assert changed == (
         f"SetUnitProperties sba(sv) a.slice true 4 CPUQuotaPerSecUSec t {infinity} CPUQuotaPeriodUSec t 100000 "

@@ -78,9 +78,9 @@ def answer(name: str) -> bytes:
 def test_only_loaded_images_are_given() -> None:
     assert answer(LOADED).endswith(b"\r\n\r\n7\r\narchive\r\n0\r\n\r\n")
     for other in (PULLED, "docker.io/library/none:1", ""):
-        with pytest.raises(Failure) as refused:
+        with pytest.raises(Failure) as rejected:
             answer(other)
-        assert refused.value.status == HTTPStatus.NOT_FOUND
+        assert rejected.value.status == HTTPStatus.NOT_FOUND
 
 
 def test_truncated_archive_is_not_accepted_as_complete(ctr: pytest.MonkeyPatch) -> None:
@@ -91,12 +91,12 @@ def test_truncated_archive_is_not_accepted_as_complete(ctr: pytest.MonkeyPatch) 
 
 @pytest.mark.parametrize(("path", "allowed"), [("/loadedImages", True), ("/pods", False), ("/loadedImagesX", False)])
 def test_another_node_gets_loaded_images_and_nothing_else(path: str, allowed: bool) -> None:
-    class Refusing:
+    class Rejecting:
         async def create(self, *_: object) -> dict[str, Any]:
             return {"status": {"allowed": False}}
 
     subject = {"subject": ((("commonName", "system:node:b"),), (("organizationName", "system:nodes"),))}
-    access = Access(cast(Any, Refusing()), VirtualClock(), "node-a")
+    access = Access(cast(Any, Rejecting()), VirtualClock(), "node-a")
     asked = access.admit(Request("GET", path, {}, ()), subject)
     if allowed:
         asyncio.run(asked)
@@ -140,7 +140,7 @@ def test_others_are_not_asked_during_a_back_off() -> None:
             await found.stop()
             found.copy_image = copy
             await found.start()
-            found.runtime.refuse["pull_image"] = "no such host"
+            found.runtime.reject["pull_image"] = "no such host"
             await found.create(pod_object(containers=[{"name": "main", "image": "lost:1"}]))
             await found.advance(8)
             assert asked == [("docker.io/library/lost:1", False), ("docker.io/library/lost:1", True)]
@@ -166,7 +166,7 @@ def test_a_node_that_is_no_server_cannot_replace_an_image_of_a_registry(registry
             found.copy_image = copy
             await found.start()
             if not registry_has_it:
-                found.runtime.refuse["pull_image"] = "no such host"
+                found.runtime.reject["pull_image"] = "no such host"
             container = {"name": "main", "image": "notes-web:1", "imagePullPolicy": "IfNotPresent"}
             await found.create(pod_object(containers=[container]))
             assert copied == ([] if registry_has_it else [LOADED])

@@ -17,7 +17,7 @@ from kajitori.kubelet.node.eviction import (
     Threshold,
     eviction_message,
     marks_of,
-    refusal_under,
+    rejection_under,
     victim,
 )
 from kajitori.kubelet.node.headroom import read_headroom
@@ -114,7 +114,7 @@ def test_eviction_message_names_containers_above_their_requests():
     ],
 )
 def test_node_under_pressure_restricts_admission(pressure, pod, taken):
-    assert (refusal_under(pressure, pod) is None) is taken
+    assert (rejection_under(pressure, pod) is None) is taken
 
 
 def test_this_machine_can_be_measured(tmp_path):

@@ -154,7 +154,7 @@ def test_a_log_stays_when_the_runtime_will_not_reopen_it(tmp_path):
     path = tmp_path / "0.log"
     path.write_text("old")
     runtime = Reopening(path)
-    runtime.refuse["reopen_log"] = "away"
+    runtime.reject["reopen_log"] = "away"
     with pytest.raises(RuntimeFailure):
         asyncio.run(rotate(path, "c", runtime, 3, 1.8e9))
     assert path.read_text() == "old"

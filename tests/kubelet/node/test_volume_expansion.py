@@ -111,14 +111,14 @@ def test_a_claim_learns_that_its_volume_has_grown_while_a_pod_uses_it(tmp_path: 
 def test_failed_expansion_is_reported_and_retried_with_backoff(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tries = []
 
-    async def refuse(device: Path, mounted_at: Path) -> None:
+    async def reject(device: Path, mounted_at: Path) -> None:
         tries.append(device)
         raise ExpansionFailed("resize of device /dev/sdb failed: exit status 1. resize2fs output: no")
 
     async def scenario() -> None:
         async with fake_node() as node:
             await _with_volume(node, tmp_path)
-            monkeypatch.setattr(in_tree, "grow_device", refuse)
+            monkeypatch.setattr(in_tree, "grow_device", reject)
             monkeypatch.setattr(Path, "is_block_device", lambda path: path == tmp_path)
             assert await _grow(node) == "1Gi"
             await node.advance(30)

@@ -17,7 +17,7 @@ from kajitori.kubelet.cgroups.limits import (
 )
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.puller import normalise
-from kajitori.kubelet.pods.admission import HostFeatures, refusal
+from kajitori.kubelet.pods.admission import HostFeatures, rejection
 from kajitori.kubelet.pods.dns import parse_resolv_conf, pod_dns, read_host_dns
 from kajitori.kubelet.pods.environment import ConfigProblem
 from kajitori.kubelet.pods.hosts_file import LongHostname, hosts_text, kernel_hostname, pod_hostname, with_node
@@ -386,18 +386,18 @@ def test_the_file_system_of_a_path_is_the_nearest_mount():
 def test_node_rejects_a_pod_that_does_not_fit():
     allocatable = {"cpu": "2", "memory": "4Gi", "pods": "2"}
     one = pod([resources({"cpu": "1500m"})])
-    assert refusal(one, [], allocatable, None) is None
-    reason, message = refusal(one, [one], allocatable, None)
+    assert rejection(one, [], allocatable, None) is None
+    reason, message = rejection(one, [one], allocatable, None)
     assert reason == "OutOfcpu"
     assert message == "Node didn't have enough resource: cpu, requested: 1500, used: 1500, capacity: 2000"
-    assert refusal(pod(), [pod(), pod()], allocatable, None)[0] == "OutOfpods"
+    assert rejection(pod(), [pod(), pod()], allocatable, None)[0] == "OutOfpods"
     wants = pod([resources({"example.com/gpu": "2"})])
-    assert refusal(wants, [wants], allocatable, None) is None
-    assert refusal(wants, [wants], {**allocatable, "example.com/gpu": "3"}, None)[0] == "OutOfexample.com/gpu"
+    assert rejection(wants, [wants], allocatable, None) is None
+    assert rejection(wants, [wants], {**allocatable, "example.com/gpu": "3"}, None)[0] == "OutOfexample.com/gpu"
     here, there = (pod([{"name": "c", "ports": [{"hostPort": 80, "hostIP": ip}]}]) for ip in ("10.0.0.1", "10.0.0.2"))
-    assert refusal(here, [there], allocatable, None) is None
+    assert rejection(here, [there], allocatable, None) is None
     anywhere = pod([{"name": "c", "ports": [{"hostPort": 80}]}])
-    assert refusal(anywhere, [there], allocatable, None)[0] == "NodePorts"
+    assert rejection(anywhere, [there], allocatable, None)[0] == "NodePorts"
 
 
 @pytest.mark.parametrize(
@@ -422,18 +422,18 @@ def test_node_rejects_a_pod_that_does_not_fit():
     ],
 )
 def test_node_rejects_a_pod_with_unsupported_features(spec, reason, message):
-    assert refusal(pod(**spec), [], {}, node_object()) == (reason, message)
+    assert rejection(pod(**spec), [], {}, node_object()) == (reason, message)
 
 
 def test_node_admits_a_pod_with_supported_features():
     able = {**node_object(), "status": {"features": {"supplementalGroupsPolicy": True}}}
     strict = {"supplementalGroupsPolicy": "Strict"}
-    assert refusal(pod(os={"name": "linux"}, securityContext=strict), [], {}, able) is None
+    assert rejection(pod(os={"name": "linux"}, securityContext=strict), [], {}, able) is None
     profile = {"securityContext": {"appArmorProfile": {"type": "Localhost", "localhostProfile": "ours"}}}
-    assert refusal(pod([{"name": "main", **profile}]), [], {}, None, HostFeatures(apparmor=True)) is None
+    assert rejection(pod([{"name": "main", **profile}]), [], {}, None, HostFeatures(apparmor=True)) is None
     sysctls = {"sysctls": [{"name": "kernel.msgmax", "value": "1"}]}
     allowed = HostFeatures(unsafe_sysctls=("kernel.msg*",))
-    assert refusal(pod(securityContext=sysctls), [], {}, None, allowed) is None
+    assert rejection(pod(securityContext=sysctls), [], {}, None, allowed) is None
 
 
 def node_object(*taints, **labels):
@@ -447,20 +447,20 @@ def test_node_rejects_pods_with_mismatched_selectors():
 
     fast = affinity(key="disk", operator="In", values=["ssd"])
     for wants in (pod(nodeSelector={"disk": "ssd"}), pod(affinity=fast)):
-        assert refusal(wants, [], {}, node_object(disk="ssd")) is None
-        assert refusal(wants, [], {}, None) is None
-        reason, message = refusal(wants, [], {}, node_object(disk="tape"))
+        assert rejection(wants, [], {}, node_object(disk="ssd")) is None
+        assert rejection(wants, [], {}, None) is None
+        reason, message = rejection(wants, [], {}, node_object(disk="tape"))
         assert reason == "NodeAffinity"
         assert message == "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector"
 
 
 def test_node_rejects_pods_that_do_not_tolerate_no_execute_taints():
     ends, keeps_off = ({"key": "maintenance", "effect": effect} for effect in ("NoExecute", "NoSchedule"))
-    assert refusal(pod(), [], {}, node_object(keeps_off)) is None
-    reason, message = refusal(pod(), [], {}, node_object(ends))
+    assert rejection(pod(), [], {}, node_object(keeps_off)) is None
+    reason, message = rejection(pod(), [], {}, node_object(ends))
     assert reason == "TaintToleration"
     assert message == "Predicate TaintToleration failed: node(s) had taints that the pod didn't tolerate"
-    assert refusal(pod(tolerations=[{"operator": "Exists"}]), [], {}, node_object(ends)) is None
+    assert rejection(pod(tolerations=[{"operator": "Exists"}]), [], {}, node_object(ends)) is None
 
 
 WHOLE = Resources(cpu_shares=1024, cpu_quota=50_000, cpu_period=100_000, memory_limit_bytes=GIB)

@@ -197,7 +197,7 @@ def test_image_change_skips_the_crash_loop_backoff():
 
 def test_image_change_skips_the_pull_backoff():
     async def steps(node):
-        node.runtime.refuse["pull_image"] = "not found"
+        node.runtime.reject["pull_image"] = "not found"
         await node.create(pod_object(containers=[{"name": "main", "image": "misspelt:1"}]))
         await node.advance(100)
         assert (await node.container())["state"]["waiting"]["reason"] == "ImagePullBackOff"

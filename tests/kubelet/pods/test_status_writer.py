@@ -13,7 +13,7 @@ POD = {"metadata": {"name": "web", "namespace": "shop", "uid": "1", "resourceVer
 
 
 class Pods:
-    """Refuses the first writes with the given errors."""
+    """Rejects the first writes with the given errors."""
 
     def __init__(self, errors, pod=POD):
         self.errors, self.pod, self.written = list(errors), pod, []
@@ -46,7 +46,7 @@ def written(pods: Pods) -> list[str]:
 
 
 @pytest.mark.parametrize("error", [Conflict("busy"), NotFound("not yet"), Disconnected("cut"), KeyError("metadata")])
-def test_newest_status_arrives_after_refused_writes(error):
+def test_newest_status_arrives_after_rejected_writes(error):
     assert written(Pods([error, error]))[-1] == "Running"
 
 

@@ -63,7 +63,7 @@ def test_nothing_is_written_or_called_while_nothing_happens():
 def test_failing_runtime_status_calls_back_off():
     async def steps(node):
         await node.create(pod_object())
-        node.runtime.refuse["sandboxes"] = "remove netns: device or resource busy"
+        node.runtime.reject["sandboxes"] = "remove netns: device or resource busy"
         for label in "abcde":
             patch = {"metadata": {"labels": {"changed": label}}}
             await node.client.patch(POD, "web", patch, "default", patch_type=PatchType.MERGE)
@@ -71,7 +71,7 @@ def test_failing_runtime_status_calls_back_off():
         before = len(node.runtime.calls)
         await node.advance(300)
         assert len(node.runtime.calls) - before < 15
-        del node.runtime.refuse["sandboxes"]
+        del node.runtime.reject["sandboxes"]
         node.runtime.exit(node.runtime.running("main").id, 1)
         await node.advance(60)
         assert (await node.container())["restartCount"] == 1
@@ -152,12 +152,12 @@ def test_deleted_config_is_an_error_only_for_a_pod_that_is_not_terminating(is_le
 
 def test_a_missing_image_is_pulled_and_backs_off_when_it_cannot_be():
     async def steps(node):
-        node.runtime.refuse["pull_image"] = "no such host"
+        node.runtime.reject["pull_image"] = "no such host"
         await node.create(pod_object(containers=[{"name": "main", "image": "other:1"}]))
         assert (await node.container())["state"]["waiting"]["reason"] == "ErrImagePull"
         await node.advance(2)
         assert (await node.container())["state"]["waiting"]["reason"] == "ImagePullBackOff"
-        del node.runtime.refuse["pull_image"]
+        del node.runtime.reject["pull_image"]
         await node.advance(12)
         assert (await node.pod())["status"]["phase"] == "Running"
         assert {"Pulling", "Failed", "BackOff"} <= set(await node.reasons())
@@ -178,7 +178,7 @@ def test_invalid_image_name_is_reported():
 
 def test_a_runtime_may_give_its_own_reason_for_a_failed_pull():
     async def steps(node):
-        node.runtime.refuse["pull_image"] = "RegistryUnavailable: no route"
+        node.runtime.reject["pull_image"] = "RegistryUnavailable: no route"
         await node.create(pod_object(containers=[{"name": "main", "image": "other:1"}]))
         waiting = (await node.container())["state"]["waiting"]
         why = "image pull failed for other:1 because the registry is unavailable: no route"
@@ -310,7 +310,7 @@ def test_pod_volumes_are_private_on_the_host():
     scenario(steps)
 
 
-def test_a_pod_that_does_not_fit_is_refused():
+def test_a_pod_that_does_not_fit_is_rejected():
     async def steps(node):
         resources = {"requests": {"cpu": "100000"}}
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "resources": resources}]))
@@ -395,7 +395,7 @@ def test_a_container_starts_after_the_hook_of_the_one_before():
 )
 def test_runtime_error_is_shown_without_the_grpc_status(method, reason):
     async def steps(node):
-        node.runtime.refuse[method] = "rpc error: code = Unknown desc = failed to create containerd task: no such file"
+        node.runtime.reject[method] = "rpc error: code = Unknown desc = failed to create containerd task: no such file"
         await node.create(pod_object())
         why = "failed to create containerd task: no such file"
         assert (await node.container())["state"]["waiting"] == {"reason": reason, "message": why}
@@ -407,7 +407,7 @@ def test_runtime_error_is_shown_without_the_grpc_status(method, reason):
 
 def test_a_container_that_cannot_start_does_not_hold_up_the_next():
     async def steps(node):
-        node.runtime.refuse["pull_image"] = "no such host"
+        node.runtime.reject["pull_image"] = "no such host"
         await node.create(
             pod_object(containers=[{"name": "lost", "image": "other:1"}, {"name": "app", "image": "app:1"}])
         )
@@ -518,12 +518,12 @@ def test_container_terminations_are_counted_once():
 
 def test_admission_exception_rejects_only_that_pod():
     async def steps(node):
-        def refusal(*_):
+        def rejection(*_):
             raise KeyError("containers")
 
-        plain, node.kubelet._refusal = node.kubelet._refusal, refusal
+        plain, node.kubelet._rejection = node.kubelet._rejection, rejection
         await node.create(pod_object("odd"))
-        node.kubelet._refusal = plain
+        node.kubelet._rejection = plain
         await node.create(pod_object())
         assert (await node.pod("odd"))["status"]["reason"] == "UnexpectedAdmissionError"
         assert (await node.pod())["status"]["phase"] == "Running"

@@ -1,4 +1,4 @@
-"""Wishes that only some runtimes can fulfil are either refused, in upstream's words, or granted."""
+"""Wishes that only some runtimes can fulfil are either rejected, in upstream's words, or granted."""
 
 import asyncio
 
@@ -8,7 +8,7 @@ from kajitori.api.kinds.core import EVENT, NODE
 from kajitori.kubelet.cri import runtime_pb2 as pb
 from kajitori.kubelet.pods.container_mounts import is_recursively_read_only
 from kajitori.kubelet.pods.environment import ConfigProblem
-from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, refuse_without_support, user_range
+from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, reject_without_support, user_range
 from kajitori.kubelet.runtime.cri_messages import container_config, container_record, runtime_health, sandbox_config
 from kajitori.kubelet.runtime.interface import (
     ContainerConfig,
@@ -59,9 +59,9 @@ def test_each_pod_keeps_its_own_uid_range(tmp_path):
 
 
 def test_handler_without_the_feature_is_named():
-    refuse_without_support("", HandlerFeatures(user_namespaces=True))
+    reject_without_support("", HandlerFeatures(user_namespaces=True))
     with pytest.raises(NoUserNamespace, match='RuntimeClass handler "kata" does not support user namespaces'):
-        refuse_without_support("kata", HandlerFeatures(recursive_read_only=True))
+        reject_without_support("kata", HandlerFeatures(recursive_read_only=True))
 
 
 @pytest.mark.parametrize(

@@ -11,14 +11,14 @@ from kajitori.kubelet.server.lookup import Lookup
 from kajitori.testing.node import fake_node, pod_object
 
 
-def asked(*wishes, refuse=""):
-    """The answers, or the status and message of a refusal, for each method, path and timeout."""
+def asked(*wishes, reject=""):
+    """The answers, or the status and message of a rejection, for each method, path and timeout."""
 
     async def main():
         async with fake_node() as node:
             await node.create(pod_object())
-            if refuse:
-                node.runtime.refuse["checkpoint"] = refuse
+            if reject:
+                node.runtime.reject["checkpoint"] = reject
             checkpoints = Checkpoints(node.kubelet, Lookup(node.kubelet, node.clock), node.clock)
             answers = []
             for method, path, timeout in wishes:
@@ -40,9 +40,9 @@ def test_an_archive_is_named_for_its_container_and_time():
 
 
 def test_runtime_without_checkpoint_support_is_quoted():
-    refusal = "rpc error: code = Unimplemented desc = unknown method CheckpointContainer"
-    (answer,), _ = asked(("POST", "default/web/main", ""), refuse=refusal)
-    assert answer == (500, f"checkpointing of default/web/main failed ({refusal})")
+    rejection = "rpc error: code = Unimplemented desc = unknown method CheckpointContainer"
+    (answer,), _ = asked(("POST", "default/web/main", ""), reject=rejection)
+    assert answer == (500, f"checkpointing of default/web/main failed ({rejection})")
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from kajitori.api.meta import namespace_of
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.http_messages import Failure, Request
-from kajitori.kubelet.server.access import ALLOWED_S, KNOWN_S, REFUSED_S, Access
+from kajitori.kubelet.server.access import ALLOWED_S, KNOWN_S, REJECTED_S, Access
 
 SCRAPER = {"username": "system:serviceaccount:monitoring:scraper", "groups": ["system:serviceaccounts"]}
 
@@ -45,7 +45,7 @@ def request(path, token="", method="GET"):
 
 
 def admitted(access, *arguments):
-    """Returns the status of the refusal, or 200."""
+    """Returns the status of the rejection, or 200."""
     try:
         asyncio.run(access.admit(*arguments))
     except Failure as failure:
@@ -110,7 +110,7 @@ def test_review_results_are_cached():
         admitted(access, request("/metrics", "good"), None)
         admitted(access, request("/logs/", "good"), None)
     assert server.asked == ["token", "get metrics", "get log"]
-    asyncio.run(clock.advance(REFUSED_S))
+    asyncio.run(clock.advance(REJECTED_S))
     assert admitted(access, request("/logs/", "good"), None) == 403
     assert server.asked[3:] == ["get log"]
     asyncio.run(clock.advance(KNOWN_S))

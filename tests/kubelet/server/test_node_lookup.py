@@ -27,7 +27,7 @@ def test_pod_is_found_while_an_older_one_of_its_name_terminates(old_ends):
         old = node.runtime.running("main")
         if old_ends:
             # The worker of the old pod stays, because the runtime does not let go of the sandbox.
-            node.runtime.refuse["stop_sandbox"] = "busy"
+            node.runtime.reject["stop_sandbox"] = "busy"
         await node.client.delete(POD, "web", "default", grace_period_s=0)
         await node.create(pod_object())
         if old_ends:
@@ -49,7 +49,7 @@ def test_a_pod_is_found_as_soon_as_a_new_agent_answers():
         await node.create(pod_object())
         await node.stop()
         # The runtime is not asked before the agent's server is.
-        node.runtime.refuse["sandboxes"] = "still starting"
+        node.runtime.reject["sandboxes"] = "still starting"
         await node.start()
         lookup = Lookup(node.kubelet, node.clock)
         asked = [
@@ -59,7 +59,7 @@ def test_a_pod_is_found_as_soon_as_a_new_agent_answers():
         ]
         await node.settle()
         assert not any(task.done() for task in asked)
-        del node.runtime.refuse["sandboxes"]
+        del node.runtime.reject["sandboxes"]
         await node.advance(WAIT_MAX_S / 2)
         container, sandbox, _ = [task.result() for task in asked]
         assert container.sandbox_id == sandbox.id
@@ -67,13 +67,13 @@ def test_a_pod_is_found_as_soon_as_a_new_agent_answers():
     scenario(steps)
 
 
-def test_a_container_that_does_not_run_is_refused_with_the_reason(caplog):
+def test_a_container_that_does_not_run_is_rejected_with_the_reason(caplog):
     async def steps(node, lookup):
         node.runtime.ends_at_once["main"] = 3
         await node.create(pod_object())
-        with caplog.at_level(logging.INFO), pytest.raises(Failure) as refused:
+        with caplog.at_level(logging.INFO), pytest.raises(Failure) as rejected:
             await lookup.running("default", "web", "", "main")
-        assert refused.value.message.startswith(
+        assert rejected.value.message.startswith(
             'container not found ("main"): it waits, CrashLoopBackOff: back-off 10s'
         )
         assert "(EXITED, run 1)" in caplog.text

@@ -46,6 +46,6 @@ def test_log_file_is_served_unchanged(root):
 
 @pytest.mark.parametrize("path", ["/logs/../secret", "/logs/apt/../../secret", "/logs/%2e%2e/secret", "/logs/none"])
 def test_paths_outside_the_log_directory_are_not_found(root, path):
-    with pytest.raises(Failure) as refused:
+    with pytest.raises(Failure) as rejected:
         open_log(root, path)
-    assert refused.value.status == 404
+    assert rejected.value.status == 404

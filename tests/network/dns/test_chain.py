@@ -189,14 +189,14 @@ def test_invalid_tls_forward_sends_nothing_in_plain_text(rules: str, is_reported
 def test_an_acl_holds_for_cached_responses_and_for_aliases() -> None:
     async def main() -> None:
         async with world("acl corp.test {\n allow net 10.244.0.2\n block\n}\n" + template("CNAME a.corp.test")) as made:
-            for name, refused in (("a.corp.test", "REFUSED"), ("x.home.test", "a.corp.test.")):
+            for name, rejected in (("a.corp.test", "REFUSED"), ("x.home.test", "a.corp.test.")):
                 assert (await made.ask(name)).endswith(HOST_IP)
-                assert await made.ask(name, client="10.244.0.3") == refused
+                assert await made.ask(name, client="10.244.0.3") == rejected
 
     asyncio.run(main())
 
 
-def test_an_invalid_acl_refuses_its_zones() -> None:
+def test_an_invalid_acl_rejects_its_zones() -> None:
     async def main() -> None:
         async with world("acl corp.test { block net 10.0.0.0/33 }") as made:
             assert (await made.ask("a.corp.test"), await made.ask("x.test")) == ("REFUSED", HOST_IP)

@@ -99,12 +99,12 @@ def test_envoy_keeps_its_index_and_parts_while_it_rejects_a_new_part() -> None:
         before = set(feed.present[SCOPES])
         for host, removed in (("bad.test", []), ("worse.test", ["-ScopedRouteConfiguration part"])):
             feed.write(compiled(*ingresses, at_host(host, site("/a"))))
-            said = await exchange(agent, refuses=list(feed.present[SCOPES].keys() - before), kind=ROUTES)
+            said = await exchange(agent, rejects=list(feed.present[SCOPES].keys() - before), kind=ROUTES)
             assert short(said) == ["+ScopedRouteConfiguration part", "+RouteConfiguration part", *removed]
             assert not before & {line.partition(" ")[2] for line in said}
         feed.write(compiled(*ingresses))
         await exchange(agent)
-        assert (feed.refused, feed.pending) == ({}, [])
+        assert (feed.rejected, feed.pending) == ({}, [])
 
     asyncio.run(scenario(many()))
 

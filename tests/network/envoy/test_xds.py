@@ -129,12 +129,12 @@ def test_nacked_cluster_blocks_no_route_and_the_rest_of_its_batch_is_resent() ->
         both = dataclasses.replace(ONE, clusters={**ONE.clusters, "bad": {**CLUSTER, "name": "bad"}})
         feed = of(both)
         agent = connected(feed)
-        assert "+RouteConfiguration ingress" in await exchange(agent, refuses=["bad"])
-        assert feed.refused == {CLUSTERS: "no"}
+        assert "+RouteConfiguration ingress" in await exchange(agent, rejects=["bad"])
+        assert feed.rejected == {CLUSTERS: "no"}
         feed.resend_nacked()
         feed.write(ONE)
         assert "+Cluster one" in await exchange(agent)
-        assert feed.refused == {}
+        assert feed.rejected == {}
 
     asyncio.run(scenario())
 
@@ -145,10 +145,10 @@ def test_nacked_routes_are_forgotten_with_their_gateway() -> None:
         agent = connected(feed)
         await exchange(agent)
         agent.receive({"type_url": ROUTES, "resource_names_subscribe": ["gateway"]})
-        await exchange(agent, refuses=["gateway"])
-        assert feed.refused == {ROUTES: "no"}
+        await exchange(agent, rejects=["gateway"])
+        assert feed.rejected == {ROUTES: "no"}
         feed.write(ONE)
-        assert feed.refused == {}
+        assert feed.rejected == {}
 
     asyncio.run(scenario())
 
@@ -182,7 +182,7 @@ def test_real_envoy_accepts_the_resources_of_random_ingresses(tmp_path: Path) ->
                 await envoy.start()
                 while feed.pending:
                     await clock.sleep(0.02)
-                assert feed.refused == {}
+                assert feed.rejected == {}
                 assert set(await envoy.admin.listeners()) == {"http", "https"}
             finally:
                 await envoy.stop()

@@ -156,8 +156,8 @@ def test_a_gateway_comes_and_goes(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 def test_route_that_envoy_rejects_is_excluded_and_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(plane: ControlPlane, link: Link) -> None:
         await make(plane, kinds.GATEWAY, gateway(HTTP))
-        refused = {"matches": [{"path": {"type": "Exact", "value": FakeEnvoy.refused}}]}
-        await make(plane, kinds.HTTP_ROUTE, route("bad", refused))
+        rejected = {"matches": [{"path": {"type": "Exact", "value": FakeEnvoy.rejected}}]}
+        await make(plane, kinds.HTTP_ROUTE, route("bad", rejected))
         await make(plane, kinds.HTTP_ROUTE, route("good", {}))
         await plane.virtual.advance(10)
         accepted = {}
@@ -252,7 +252,7 @@ def test_a_new_agent_knows_certificates_before_envoy_gets_another_listener(
 def test_rejected_status_write_is_not_retried() -> None:
     """The pause before another attempt would hold up the states of other objects."""
 
-    class Refusing:
+    class Rejecting:
         def __init__(self, error: StatusError) -> None:
             self._error = error
 
@@ -260,7 +260,7 @@ def test_rejected_status_write_is_not_retried() -> None:
             raise self._error
 
     async def settled(error: StatusError) -> bool:
-        client, clock = cast(Client, Refusing(error)), VirtualClock()
+        client, clock = cast(Client, Rejecting(error)), VirtualClock()
         gateways = Gateways(GatewayConfig((POOL,), "bridge"), client, Cache(client, clock), clock)
         return await gateways._write(StatusUpdate(kinds.GATEWAY, gateway(HTTP), {}))
 

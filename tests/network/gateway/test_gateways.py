@@ -94,8 +94,8 @@ def test_a_gateway_has_an_address_in_each_family_of_the_cluster() -> None:
     assert found["a"].addresses == ("10.89.0.254", "fd00:89::ffff:ffff:ffff:fffe")
     assert found["b"].addresses == ("fd00:89::ffff:ffff:ffff:fff0",)
     assert found["c"].why is not None
-    (refused,) = give(wanted[2:], pools[:1]).values()
-    assert refused.why is not None
+    (rejected,) = give(wanted[2:], pools[:1]).values()
+    assert rejected.why is not None
     (gate,) = wanted[:1]
     (served,) = compile_gateways(world(gate), give([gate], pools)).listeners.values()
     assert [each["address"]["socket_address"]["address"] for each in served["additional_addresses"]] == [

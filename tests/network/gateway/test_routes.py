@@ -135,8 +135,8 @@ def test_a_replaced_prefix_leaves_one_slash() -> None:
 
 def test_envoy_rejection_is_reported_only_on_its_route() -> None:
     seen = world(gateway(HTTP), http=[route("bad", hostnames=["a.test"]), route("good", hostnames=["b.test"])])
-    refused = {("HTTPRoute", ("shop", "bad")): "it is too long"}
-    found = told(seen, refused=refused)
+    rejected = {("HTTPRoute", ("shop", "bad")): "it is too long"}
+    found = told(seen, rejected=rejected)
     assert of_route(found["bad"])["Accepted"] == ("False", "UnsupportedValue")
     assert of_route(found["good"])["Accepted"] == ("True", "Accepted")
 

@@ -93,7 +93,7 @@ def test_ingress_that_envoy_rejects_is_excluded_reported_and_retried(
         assert bench.envoy.hosts() == {"one.test", "three.test", "*"}
         assert "IngressRefused" in await bench.reasons("two")
         assert "IngressRefused" not in await bench.reasons("one")
-        monkeypatch.setattr(FakeEnvoy, "refused", "/never")
+        monkeypatch.setattr(FakeEnvoy, "rejected", "/never")
         await bench.plane.virtual.advance(60)
         assert "two.test" in bench.envoy.hosts()
 

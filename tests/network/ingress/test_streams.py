@@ -30,13 +30,13 @@ SLICE: Object = {
 EVERYWHERE = ("0.0.0.0", "::")
 
 
-def compiled(tcp: dict[str, str] | None = None, udp: dict[str, str] | None = None, **refused: str) -> Streams:
+def compiled(tcp: dict[str, str] | None = None, udp: dict[str, str] | None = None, **rejected: str) -> Streams:
     maps: dict[str, Object] = {"TCP": {"data": tcp or {}}, "UDP": {"data": udp or {}}}
 
-    def refusal(stream: Stream) -> str:
-        return refused.get(f"port{stream.port}", "")
+    def rejection(stream: Stream) -> str:
+        return rejected.get(f"port{stream.port}", "")
 
-    return compile_streams(maps, SERVICES.get, lambda _: [SLICE], refusal, EVERYWHERE)
+    return compile_streams(maps, SERVICES.get, lambda _: [SLICE], rejection, EVERYWHERE)
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Which parts of a table are refused is found in few questions."""
+"""Which parts of a table are rejected is found in few questions."""
 
 import asyncio
 import os
@@ -11,7 +11,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.network.family import IPV4
 from kajitori.network.kernel.tables.kernel_table import KernelTable
 from kajitori.network.kernel.tables.ruleset import Ruleset, difference
-from kajitori.network.kernel.tables.trial import find_refused_rules, reason_of, without_claimed
+from kajitori.network.kernel.tables.trial import find_rejected_rules, reason_of, without_claimed
 from kajitori.network.proxy.observed import form_of
 from kajitori.network.proxy.table import TableConfig
 
@@ -36,7 +36,7 @@ class Tool:
 def find(rules: Mapping[int, str], tool: Tool) -> dict[int, str]:
     parts = {number: Ruleset({f"c{number}": (rule,)}) for number, rule in rules.items()}
     write = lambda part: difference("t", Ruleset(), part)  # noqa: E731
-    return asyncio.run(find_refused_rules(parts, "add table ip t\n", write, tool.ask))
+    return asyncio.run(find_rejected_rules(parts, "add table ip t\n", write, tool.ask))
 
 
 @pytest.mark.parametrize("names_lines", [True, False])
@@ -56,7 +56,7 @@ def test_thousand_rejected_rulesets_need_few_nft_calls() -> None:
 
 def test_equal_rules_share_their_verdict() -> None:
     tool, parts = Tool(), {number: Ruleset({"c": ("untranslatable",)}) for number in range(1000)}
-    found = find_refused_rules(parts, "", lambda part: difference("t", Ruleset(), part), tool.ask)
+    found = find_rejected_rules(parts, "", lambda part: difference("t", Ruleset(), part), tool.ask)
     assert len(asyncio.run(found)) == 1000
     assert tool.questions == 1
 
@@ -78,7 +78,7 @@ def test_error_reason_quotes_the_offending_token() -> None:
 def test_real_nft_names_the_rejected_rule() -> None:
     table = KernelTable(form_of(TableConfig(family=IPV4)), VirtualClock())
     rules = {"fine": "accept", "unknown": "meta l4proto foo accept", "lost": "goto nowhere"}
-    found = asyncio.run(table.refused({name: Ruleset({name: (rule,)}) for name, rule in rules.items()}))
+    found = asyncio.run(table.rejected({name: Ruleset({name: (rule,)}) for name, rule in rules.items()}))
     assert found == {"unknown": "Could not resolve protocol name: foo"} | {
         "lost": "Could not process rule: No such file or directory: nowhere"
     }

@@ -21,16 +21,16 @@ def rule(*expression: dict[str, Any]) -> dict[str, Any]:
 
 
 COUNTER: dict[str, Any] = {"counter": None}
-REFUSALS = {
+REJECTIONS = {
     "iptables -j REJECT": rule(COUNTER, {"xt": {"type": "target", "name": "REJECT"}}),
     "firewalld": rule({"reject": {"type": "icmpx", "expr": "admin-prohibited"}}),
     "log and drop": rule({"log": None}, {"drop": None}),
 }
 
 
-@pytest.mark.parametrize("refusal", REFUSALS.values(), ids=REFUSALS)
-def test_chain_with_a_final_reject_counts_as_dropping(refusal: dict[str, Any]) -> None:
-    assert find_dropping([chain(), refusal], "input") == [INPUT]
+@pytest.mark.parametrize("rejection", REJECTIONS.values(), ids=REJECTIONS)
+def test_chain_with_a_final_reject_counts_as_dropping(rejection: dict[str, Any]) -> None:
+    assert find_dropping([chain(), rejection], "input") == [INPUT]
 
 
 def test_conditional_reject_does_not_count_as_dropping() -> None:

@@ -26,11 +26,11 @@ def test_ipv6_is_blocked_if_the_kernel_has_it_and_the_cluster_does_not(
 ) -> None:
     sent = []
 
-    async def refusing(text: str) -> None:
+    async def rejecting(text: str) -> None:
         sent.append(text)
         raise CommandFailed(("nft",), 1, "a kernel without such tables is no error")
 
     monkeypatch.setattr(neighbours, "kernel_families", lambda: known)
-    monkeypatch.setattr(neighbours, "nft", refusing)
+    monkeypatch.setattr(neighbours, "nft", rejecting)
     asyncio.run(neighbours.close_ipv6(network))
     assert sent == ([neighbours.RULES] if is_closed else [])

@@ -19,7 +19,7 @@ from kajitori.testing.cluster import ControlPlane
 
 
 class Kernel:
-    """Refuses a text that contains the word in `unknown`."""
+    """Rejects a text that contains the word in `unknown`."""
 
     def __init__(self) -> None:
         self.sent: list[str] = []
@@ -137,7 +137,7 @@ def test_a_pod_deleted_by_force_keeps_its_rules_while_it_may_run(monkeypatch: py
     during(monkeypatch, scenario)
 
 
-def test_while_the_kernel_refuses_everything_only_pods_with_policies_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_while_the_kernel_rejects_everything_only_pods_with_policies_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         bench.kernel.unknown = f"table ip {TABLE} {{"
         await bench.policy("deny", {"matchLabels": {"app": "web"}})
@@ -194,7 +194,7 @@ def ports_in_force(bench: Bench) -> int:
 
 
 def test_many_new_policies_are_applied_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A search for refused ones among them would hold up all other changes."""
+    """A search for rejected ones among them would hold up all other changes."""
 
     async def scenario(bench: Bench) -> None:
         count = await add_many(bench)

@@ -77,9 +77,9 @@ def test_router_advertisements_from_pods_are_dropped() -> None:
     assert "127.0.0.0" not in skeleton(TABLE)
 
 
-def test_a_port_without_a_service_is_refused_at_once() -> None:
-    refuse = skeleton(TABLE).partition("chain refuse {")[2]
-    assert refuse.split("\n")[1:3] == [
+def test_a_port_without_a_service_is_rejected_at_once() -> None:
+    reject = skeleton(TABLE).partition("chain refuse {")[2]
+    assert reject.split("\n")[1:3] == [
         "    meta l4proto tcp reject with tcp reset",
         "    reject with icmpv6 type port-unreachable",
     ]

@@ -19,7 +19,7 @@ from kajitori.testing.cluster import ControlPlane
 
 
 class Kernel:
-    """Refuses a text as a whole if it contains the word in `unknown`."""
+    """Rejects a text as a whole if it contains the word in `unknown`."""
 
     def __init__(self) -> None:
         self.sent: list[str] = []

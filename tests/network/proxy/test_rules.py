@@ -85,7 +85,7 @@ def test_hairpin_applies_only_to_local_pods() -> None:
         assert found == {"10.244.0.2 . 10.244.0.2", "192.0.2.3 . 192.0.2.3"}
 
 
-def test_without_endpoints_every_address_refuses() -> None:
+def test_without_endpoints_every_address_rejects() -> None:
     ports = [{"port": 80, "protocol": "TCP", "nodePort": 30080}]
     rules = compiled(slice_of(), type="NodePort", ports=ports, externalIPs=["192.0.2.9"])
     assert rules.maps[DEAD_IPS] == {"10.96.0.7 . tcp . 80": "goto refuse", "192.0.2.9 . tcp . 80": "goto refuse"}

@@ -1,4 +1,4 @@
-"""The status of one user's object may be refused for ever, and the others are written at once."""
+"""The status of one user's object may be rejected for ever, and the others are written at once."""
 
 import asyncio
 

@@ -27,7 +27,7 @@ def main(folder: Path, port: int) -> None:
 
 
 def fill_and_recover(cluster: Cluster, up: tuple[str, ...]) -> None:
-    acknowledged = [name for name in ("a", "b", "c") if not refused(cluster, name)]
+    acknowledged = [name for name in ("a", "b", "c") if not rejected(cluster, name)]
     assert acknowledged == ["a", "b", "c"]
     ballast = cluster.data_dir / "ballast"
     with ballast.open("wb", buffering=0) as file:
@@ -36,7 +36,7 @@ def fill_and_recover(cluster: Cluster, up: tuple[str, ...]) -> None:
                 file.write(bytes(4096))
         except OSError:
             pass
-    answer = refused(cluster, "d")
+    answer = rejected(cluster, "d")
     assert "the disk is full" in answer, answer
     assert str(cluster.data_dir) in answer, answer
     assert present(cluster) == acknowledged
@@ -52,11 +52,11 @@ def fill_and_recover(cluster: Cluster, up: tuple[str, ...]) -> None:
     ballast.unlink()
     cluster.kajitori(*up)
     assert present(cluster) == acknowledged
-    assert refused(cluster, "d") == ""
+    assert rejected(cluster, "d") == ""
     assert present(cluster) == [*acknowledged, "d"]
 
 
-def refused(cluster: Cluster, name: str) -> str:
+def rejected(cluster: Cluster, name: str) -> str:
     """The reason why the object was not created; empty when it was."""
     command = ("kubectl", "create", "configmap", name, f"--from-literal=text={TEXT}")
     return cluster.kajitori(*command, check=False).stderr

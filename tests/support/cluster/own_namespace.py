@@ -61,7 +61,7 @@ class Space:
         return self.cluster.run(*self.cluster.kubectl_command, "-n", self.name, *arguments, check=False)
 
     def fails(self, *arguments: str) -> str:
-        """The error output of kubectl when it refuses a command."""
+        """The error output of kubectl when it rejects a command."""
         result = self._attempt(*arguments)
         assert result.returncode, result.stdout
         return result.stderr

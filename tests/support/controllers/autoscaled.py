@@ -90,7 +90,7 @@ class Adapters:
         async def set_scale(resource: Any, obj: Any, *, subresource: Any = None) -> Any:
             if subresource != "scale":
                 return await update(resource, obj, subresource=subresource)
-            self.api.refuse("update", resource, obj)
+            self.api.reject("update", resource, obj)
             return self.api.edit(resource, obj["metadata"]["name"], lambda d: d["spec"].update(obj["spec"]))
 
         self.api.raw, self.api.get, self.api.update = with_metrics, with_scale, set_scale

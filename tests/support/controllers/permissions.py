@@ -9,7 +9,7 @@ from kajitori.apiserver.authn.service_accounts import service_account_user
 from kajitori.apiserver.authz.rbac import RbacAuthorizer
 from kajitori.apiserver.bootstrap.policy import policy
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
-from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.rejections import forbidden
 from kajitori.client.service_accounts import ACTING
 from kajitori.testing.objects import FakeObjects
 

@@ -33,10 +33,10 @@ _REFERENCES = {
 
 
 class FakeEnvoy:
-    """Refuses every resource whose text has the word `refused`, and listeners that are `deaf`. One that has run in a
+    """Rejects every resource whose text has the word `rejected`, and listeners that are `deaf`. One that has run in a
     directory before goes on with what it has."""
 
-    refused = "/refused"
+    rejected = "/refused"
     _agents: dict[Path, Callable[[], DeltaStream]] = {}
     _newest: dict[Path, "FakeEnvoy"] = {}
     _held: dict[Path, Held] = {}
@@ -99,7 +99,7 @@ class FakeEnvoy:
             for name in response.removed:
                 held.pop(name, None)
             for name, item in response.items.items():
-                if self.refused in json.dumps(item.source) or name in self.deaf:
+                if self.rejected in json.dumps(item.source) or name in self.deaf:
                     bad.append(name)
                 else:
                     held[name] = item
@@ -139,7 +139,7 @@ def hosts(directory: Path) -> set[str]:
 
 
 async def judge(envoy: Any, bootstrap: Object, directory: Path) -> str:
-    return "no such path" if FakeEnvoy.refused in json.dumps(bootstrap) else ""
+    return "no such path" if FakeEnvoy.rejected in json.dumps(bootstrap) else ""
 
 
 def install_fake_envoy(monkeypatch: pytest.MonkeyPatch, kind: type[FakeEnvoy] = FakeEnvoy) -> None:
@@ -154,4 +154,4 @@ def install_fake_envoy(monkeypatch: pytest.MonkeyPatch, kind: type[FakeEnvoy] = 
 
     monkeypatch.setattr("kajitori.network.ingress.controller.serving", serving)
     monkeypatch.setattr("kajitori.network.ingress.controller.Envoy", kind)
-    monkeypatch.setattr("kajitori.network.envoy.control.acceptance.refusal", judge)
+    monkeypatch.setattr("kajitori.network.envoy.control.acceptance.rejection", judge)

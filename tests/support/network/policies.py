@@ -11,7 +11,7 @@ from kajitori.api.selectors import from_label_selector
 from kajitori.network.family import family_of
 from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.policy.selections import Pod
-from kajitori.network.policy.table import REFUSE, SELF, client, server
+from kajitori.network.policy.table import REJECT, SELF, client, server
 
 NAMESPACES = ("a", "b", "c")
 PORTS = (53, 80, 81, 443, 8080)
@@ -153,7 +153,7 @@ def passes(rules: Ruleset, connection: Connection) -> bool:
 
 
 def _returns(rules: Ruleset, chain: str, connection: Connection) -> bool:
-    if chain == REFUSE:
+    if chain == REJECT:
         return False
     for rule in rules.chains[chain]:
         verdict = _verdict(rules, rule, connection)

@@ -17,8 +17,8 @@ def of(resources: EnvoyResources) -> Feed:
     return feed
 
 
-async def exchange(agent: DeltaStream, *, refuses: Sequence[str] = (), kind: str = "") -> list[str]:
-    """Answer as Envoy does until nothing more comes: what came, such as "+Cluster one". `kind` narrows `refuses`."""
+async def exchange(agent: DeltaStream, *, rejects: Sequence[str] = (), kind: str = "") -> list[str]:
+    """Answer as Envoy does until nothing more comes: what came, such as "+Cluster one". `kind` narrows `rejects`."""
     found = []
     with contextlib.suppress(TimeoutError):
         while True:
@@ -31,7 +31,7 @@ async def exchange(agent: DeltaStream, *, refuses: Sequence[str] = (), kind: str
             if response.kind == SCOPES:
                 wishes = {"resource_names_subscribe": response.items, "resource_names_unsubscribe": response.removed}
                 agent.receive({"type_url": ROUTES, **wishes})
-            if kind in ("", response.kind) and not set(refuses).isdisjoint(response.items):
+            if kind in ("", response.kind) and not set(rejects).isdisjoint(response.items):
                 answer["error_detail"] = {"message": "no"}
             agent.receive(answer)
     return found

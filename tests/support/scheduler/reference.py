@@ -54,8 +54,8 @@ class Reference:
     def pods_in_domain(self, name, key):
         return [p for n in self.in_domain(name, key) for p in self.running[n]]
 
-    def refusal(self, pod, name):
-        """The reasons of the first filter that refuses the node; empty if none does."""
+    def rejection(self, pod, name):
+        """The reasons of the first filter that rejects the node; empty if none does."""
         checks = (self.cordon, self.taints, self.selector, self.resources, self.spread, self.affinity)
         return next((reasons for check in checks if (reasons := check(pod, name))), [])
 
@@ -127,11 +127,11 @@ class Reference:
         return not anywhere and all(selects(t, pod, pod) for t in required)
 
     def decide(self, pod):
-        """The best nodes, or the number of nodes refused for each reason."""
-        refusals = {name: self.refusal(pod, name) for name in self.nodes}
-        feasible = [name for name, reasons in refusals.items() if not reasons]
+        """The best nodes, or the number of nodes rejected for each reason."""
+        rejections = {name: self.refusal(pod, name) for name in self.nodes}
+        feasible = [name for name, reasons in rejections.items() if not reasons]
         if not feasible:
-            reasons = [reason for found in refusals.values() for reason in found]
+            reasons = [reason for found in rejections.values() for reason in found]
             return set(), {reason: reasons.count(reason) for reason in reasons}
         if len(feasible) == 1:
             return set(feasible), {}

@@ -5,7 +5,7 @@ measures how long a node works on the change when 10,000 pods get other labels.
 time of a question and its answer over UDP, the least of many. Every policy selects the server, and only the last one
 allows the client.
 
-At last it measures the search for policies that `nft` refuses, as a node makes it when a change is refused.
+At last it measures the search for policies that `nft` rejects, as a node makes it when a change is rejected.
 """
 
 import asyncio
@@ -90,17 +90,17 @@ def relabel() -> tuple[float, float]:
     return cpu_s, time.perf_counter() - began_s
 
 
-def search(refused: int) -> float:
+def search(rejected: int) -> float:
     """Seconds until so many of 10,000 policies are found. No two have the same rules."""
     parts = {}
     for number in range(10_000):
-        protocol = "NONE" if number < refused else "SCTP"
+        protocol = "NONE" if number < rejected else "SCTP"
         rule = {"ports": [{"protocol": protocol, "port": number + 1}]}
         document = {"metadata": {"namespace": "default"}, "spec": {"podSelector": {}, "ingress": [rule]}}
         parts[number] = trial_rules(read_policy(document), IPV4)
     began_s = time.perf_counter()
-    found = asyncio.run(KernelTable(form_of(IPV4), SystemClock()).refused(parts))
-    assert len(found) == refused
+    found = asyncio.run(KernelTable(form_of(IPV4), SystemClock()).rejected(parts))
+    assert len(found) == rejected
     return time.perf_counter() - began_s
 
 
@@ -122,8 +122,8 @@ def main() -> None:
         print(
             f"10,000 pods get other labels: {agent_s:.2f} s in the agent, then {kernel_s:.2f} s until the kernel has it"
         )
-    for refused in (1, 100, 10_000):
-        print(f"{refused:,} of 10,000 new policies are refused: found in {search(refused):.1f} s", flush=True)
+    for rejected in (1, 100, 10_000):
+        print(f"{rejected:,} of 10,000 new policies are refused: found in {search(rejected):.1f} s", flush=True)
 
 
 if __name__ == "__main__":

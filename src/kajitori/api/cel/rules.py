@@ -185,7 +185,7 @@ class _Validation:
         if error is not None:
             self._fail(place, kind, _failure(error, rule))
         elif result.value is not True:
-            self._refuse(rule, kind, place, variables)
+            self._reject(rule, kind, place, variables)
 
     def _run(self, program: Program, variables: Mapping[str, Any]) -> Result:
         result = program.run(variables, int(min(CALL_LIMIT, self._patience)))
@@ -194,7 +194,7 @@ class _Validation:
             raise SoftLimitReached
         return result
 
-    def _refuse(self, rule: Rule, kind: str, place: _Place, variables: Mapping[str, Any]) -> None:
+    def _reject(self, rule: Rule, kind: str, place: _Place, variables: Mapping[str, Any]) -> None:
         if not rule.uses_old and place.unchanged:
             return
         path = place.path

@@ -13,7 +13,7 @@ from kajitori.api.errors import BadRequest, StatusError
 from kajitori.api.field_errors import first_errors
 from kajitori.api.meta import Object
 from kajitori.api.patch.field_sets import shown
-from kajitori.api.patch.refusals import go_map
+from kajitori.api.patch.rejections import go_map
 from kajitori.api.patch.typed import CONTAINERS, InvalidList, element_of
 from kajitori.api.resource import Resource
 from kajitori.api.schema.nodes import (

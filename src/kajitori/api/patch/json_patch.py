@@ -13,7 +13,7 @@ import orjson
 
 from kajitori.api.errors import BadRequest, Invalid, RequestEntityTooLarge
 from kajitori.api.meta import Object
-from kajitori.api.patch.refusals import not_applicable
+from kajitori.api.patch.rejections import not_applicable
 from kajitori.api.values.go_text import quoted
 
 OPERATIONS_MAX = 10_000
@@ -28,8 +28,8 @@ class Inapplicable(Invalid):
     words, is for authors of patches that are applied on behalf of others, such as webhooks and policies."""
 
     def __init__(self, why: str) -> None:
-        refusal = not_applicable()
-        super().__init__(refusal.message, refusal.details)
+        rejection = not_applicable()
+        super().__init__(rejection.message, rejection.details)
         self.why = why
 
 

@@ -13,7 +13,7 @@ import orjson
 from kajitori.api.errors import BadRequest, StatusError
 from kajitori.api.meta import Object
 from kajitori.api.patch.element_order import by_key, in_order, itself, places
-from kajitori.api.patch.refusals import (
+from kajitori.api.patch.rejections import (
     APPLY_PATCH,
     JSON_PATCH,
     MERGE_PATCH,

@@ -87,7 +87,7 @@ def conform_definition(
     except _Mismatch as error:
         name = kind or definition.rpartition(".")[2]
         error = _at_once(node_of(definition), obj, None) or error
-        raise decode_errors.refuse(name, version, error.why, error.conversion) from None
+        raise decode_errors.reject(name, version, error.why, error.conversion) from None
     return unknown
 
 
@@ -138,7 +138,7 @@ def _conform_custom(resource: Resource, schema: Object, obj: Object, stored: Obj
                 raise _Mismatch("metadata must be an object")
             _struct(node_of(structural.OBJECT_META), metadata, (None, "metadata", ""), unknown, stored.get("metadata"))
         except _Mismatch as error:
-            raise decode_errors.refuse(resource.kind, resource.version, error.why, error.conversion) from None
+            raise decode_errors.reject(resource.kind, resource.version, error.why, error.conversion) from None
     unknown.sort()  # upstream sorts the unknown fields of metadata, of the rest and of embedded objects separately
     inside: list[Object] = []
     same = [name for name, value in obj.items() if value and identical(value, stored.get(name))]
@@ -147,7 +147,7 @@ def _conform_custom(resource: Resource, schema: Object, obj: Object, stored: Obj
         try:
             unknown += coerce(schema, obj, conform_definition)
         except ValueError as error:
-            raise decode_errors.refuse(resource.kind, resource.version, str(error)) from None
+            raise decode_errors.reject(resource.kind, resource.version, str(error)) from None
     if not keep_nulls:
         structural.drop_nulls(schema, obj, same)
     return unknown

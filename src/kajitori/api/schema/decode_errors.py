@@ -82,7 +82,7 @@ def wrong_type(place: Place, value: Any, node: Node) -> str:
     return f"json: cannot unmarshal {literal} into Go struct field {struct}.{'.'.join(names)} of type {go_type}"
 
 
-def refuse(kind: str, version: str, why: str, conversion: str = "") -> Undecodable:
+def reject(kind: str, version: str, why: str, conversion: str = "") -> Undecodable:
     error = Undecodable(f'{kind} in version "{version}" cannot be handled as a {kind}: {why}')
     error.why, error.conversion = why, conversion or why
     return error

@@ -10,7 +10,7 @@ import orjson
 from kajitori.api.errors import BadRequest
 from kajitori.api.field_errors import first_errors
 from kajitori.api.resource import Resource
-from kajitori.api.schema.decode_errors import Place, path_of, refuse
+from kajitori.api.schema.decode_errors import Place, path_of, reject
 
 
 class _Pairs(list[tuple[str, Any]]):
@@ -103,4 +103,4 @@ def _unknown(path: str) -> str:
 
 
 def strict_error(resource: Resource, messages: list[str]) -> BadRequest:
-    return refuse(resource.kind, resource.version, f"strict decoding error: {', '.join(messages)}")
+    return reject(resource.kind, resource.version, f"strict decoding error: {', '.join(messages)}")

@@ -49,13 +49,13 @@ class FieldSelector:
         """The value that the selector requires of a field, or None. An index can use it."""
         return next((r.value for r in self.requirements if r.equal and r.field == name), None)
 
-    def check(self, known: Iterable[str], refusal: str = "field label not supported: {}") -> None:
+    def check(self, known: Iterable[str], rejection: str = "field label not supported: {}") -> None:
         """Raises BadRequest for a field that cannot be used to select this kind. The message has the field in place of
         `{}`."""
         names = set(known)
         for requirement in self.requirements:
             if requirement.field not in names:
-                raise BadRequest(refusal.format(requirement.field))
+                raise BadRequest(rejection.format(requirement.field))
 
     def renamed(self, names: Mapping[str, str]) -> "FieldSelector":
         """The same selector for objects whose fields have other names. Fields that are not in `names` keep theirs."""

@@ -48,7 +48,7 @@ def _true(status: Object) -> frozenset[str]:
     return frozenset(each["type"] for each in status.get("conditions") or () if each.get("status") == "True")
 
 
-def _refused(why: str) -> FieldError:
+def _rejected(why: str) -> FieldError:
     return invalid("status.conditions", OMITTED, why)
 
 
@@ -69,9 +69,9 @@ def _counts(change: _Change) -> Errors:
 def _outcome(change: _Change) -> Errors:
     holds, turns = change.holds, change.turns
     if holds >= {_COMPLETE, _FAILED} and turns(_COMPLETE, _FAILED):
-        yield _refused("cannot set Complete=True and Failed=true conditions")
+        yield _rejected("cannot set Complete=True and Failed=true conditions")
     if holds >= {_COMPLETE, _FAILING} and turns(_COMPLETE, _FAILING):
-        yield _refused("cannot set Complete=True and FailureTarget=true conditions")
+        yield _rejected("cannot set Complete=True and FailureTarget=true conditions")
     at, began, completed = "status.completionTime", change.new.get("startTime"), change.new.get("completionTime")
     if turns(_COMPLETE) or change.of("completionTime"):
         if completed and _COMPLETE not in holds:
@@ -81,9 +81,9 @@ def _outcome(change: _Change) -> Errors:
     if began and completed and completed < began and change.of("startTime", "completionTime"):
         yield invalid(at, completed, "must be equal to or after `startTime`")
     if _FAILED in holds and _FAILING not in holds and (turns(_FAILED) or change.of("failedIndexes")):
-        yield _refused("cannot set Failed=True condition without the FailureTarget=true condition")
+        yield _rejected("cannot set Failed=True condition without the FailureTarget=true condition")
     if _COMPLETE in holds and _SUCCEEDING not in holds and turns(_COMPLETE, _SUCCEEDING):
-        yield _refused("cannot set Complete=True condition without the SuccessCriteriaMet=true condition")
+        yield _rejected("cannot set Complete=True condition without the SuccessCriteriaMet=true condition")
 
 
 def _of_ended(change: _Change) -> Errors:
@@ -150,19 +150,19 @@ def _pods(change: _Change) -> Errors:
 def _success(change: _Change) -> Errors:
     holds = change.holds
     if holds >= {_SUCCEEDING, _FAILED}:
-        yield _refused("cannot set SuccessCriteriaMet=True and Failed=true conditions")
+        yield _rejected("cannot set SuccessCriteriaMet=True and Failed=true conditions")
     if holds >= {_SUCCEEDING, _FAILING}:
-        yield _refused("cannot set SuccessCriteriaMet=True and FailureTarget=true conditions")
+        yield _rejected("cannot set SuccessCriteriaMet=True and FailureTarget=true conditions")
     if change.spec.get("successPolicy") and _COMPLETE in holds and _SUCCEEDING not in holds:
         detail = "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True"
-        yield _refused(detail)
+        yield _rejected(detail)
 
 
 def _against_old(change: _Change) -> Errors:
     new, old, spec = change.new, change.old, change.spec
     for kind in (_FAILED, _COMPLETE, _FAILING):
         if kind in change.held - change.holds:
-            yield _refused(f"cannot disable the terminal {kind}=True condition")
+            yield _rejected(f"cannot disable the terminal {kind}=True condition")
     may_shrink = spec.get("completionMode") == "Indexed" and spec.get("completions") == spec.get("parallelism")
     for outcome in ("failed", "succeeded"):
         now = new.get(outcome) or 0
@@ -174,9 +174,9 @@ def _against_old(change: _Change) -> Errors:
     if old.get("startTime") and change.of("startTime") and not spec.get("suspend") and not resumes:
         yield invalid("status.startTime", new.get("startTime"), "field is immutable for unsuspended job once set")
     if _SUCCEEDING in change.held - change.holds:
-        yield _refused("cannot disable the SuccessCriteriaMet=True condition")
+        yield _rejected("cannot disable the SuccessCriteriaMet=True condition")
     if _COMPLETE in change.held and _SUCCEEDING in change.holds - change.held:
-        yield _refused("cannot set SuccessCriteriaMet=True for Job already has Complete=true conditions")
+        yield _rejected("cannot set SuccessCriteriaMet=True for Job already has Complete=true conditions")
 
 
 def _is_false(status: Object, kind: str) -> bool:

@@ -47,8 +47,8 @@ def parse(text: str) -> Url:
     url = _parsed(rest, of_request=False)
     try:
         _check_escapes(fragment)
-    except _Refused as refused:
-        raise _bad(text, refused) from None
+    except _Rejected as rejected:
+        raise _bad(text, rejected) from None
     return Url(url.scheme, url.opaque, url.user, url.host, url.path, url.query, fragment)
 
 
@@ -62,26 +62,26 @@ def escaped_path(path: str) -> str:
     return quote(path, safe=f"%{_PATH_PLAIN}")
 
 
-class _Refused(Exception):
+class _Rejected(Exception):
     """The message is the reason alone."""
 
 
-def _bad(text: str, refused: _Refused) -> BadUrl:
-    return BadUrl(f"parse {quoted(text)}: {refused}")
+def _bad(text: str, rejected: _Rejected) -> BadUrl:
+    return BadUrl(f"parse {quoted(text)}: {rejected}")
 
 
 def _parsed(text: str, *, of_request: bool) -> Url:
     try:
         return _read(text, of_request=of_request)
-    except _Refused as refused:
-        raise _bad(text, refused) from None
+    except _Rejected as rejected:
+        raise _bad(text, rejected) from None
 
 
 def _read(text: str, *, of_request: bool) -> Url:
     if _CONTROL.search(text):
-        raise _Refused("net/url: invalid control character in URL")
+        raise _Rejected("net/url: invalid control character in URL")
     if not text and of_request:
-        raise _Refused("empty url")
+        raise _Rejected("empty url")
     if text == "*":
         return Url(path=text)
     scheme, rest = _cut_scheme(text)
@@ -90,9 +90,9 @@ def _read(text: str, *, of_request: bool) -> Url:
         if scheme:
             return Url(scheme, opaque=rest, query=query)
         if of_request:
-            raise _Refused("invalid URI for request")
+            raise _Rejected("invalid URI for request")
         if ":" in rest.partition("/")[0]:
-            raise _Refused("first path segment in URL cannot contain colon")
+            raise _Rejected("first path segment in URL cannot contain colon")
     user, host = None, ""
     if rest.startswith("//") and (scheme or not (of_request or rest.startswith("///"))):
         authority, slash, path = rest[2:].partition("/")
@@ -105,13 +105,13 @@ def _read(text: str, *, of_request: bool) -> Url:
 def _cut_scheme(text: str) -> tuple[str, str]:
     before, colon, rest = text.partition(":")
     if colon and not before:
-        raise _Refused("missing protocol scheme")
+        raise _Rejected("missing protocol scheme")
     return (before.lower(), rest) if colon and _SCHEME.fullmatch(before) else ("", text)
 
 
 def _check_escapes(text: str) -> None:
     if found := _BAD_ESCAPE.search(text):
-        raise _Refused(f"invalid URL escape {quoted(text[found.start() : found.start() + 3])}")
+        raise _Rejected(f"invalid URL escape {quoted(text[found.start() : found.start() + 3])}")
 
 
 def _authority(scheme: str, authority: str) -> tuple[str | None, str]:
@@ -120,7 +120,7 @@ def _authority(scheme: str, authority: str) -> tuple[str | None, str]:
     if not at:
         return None, host
     if not _USER.fullmatch(user):
-        raise _Refused("net/url: invalid userinfo")
+        raise _Rejected("net/url: invalid userinfo")
     name, colon, password = user.partition(":")
     for part in (name, password):
         _check_escapes(part)
@@ -130,7 +130,7 @@ def _authority(scheme: str, authority: str) -> tuple[str | None, str]:
 def _host(scheme: str, host: str) -> str:
     begin = host.rfind("[")
     if begin > 0:
-        raise _Refused("invalid IP-literal")
+        raise _Rejected("invalid IP-literal")
     if begin == 0:
         return _literal(host)
     colon = host.find(":") if scheme in _ONE_COLON else host.rfind(":")
@@ -141,15 +141,15 @@ def _host(scheme: str, host: str) -> str:
 
 def _check_port(port: str) -> None:
     if not _PORT.fullmatch(port):
-        raise _Refused(f"invalid port {quoted(port)} after host")
+        raise _Rejected(f"invalid port {quoted(port)} after host")
 
 
 def _plain(host: str) -> str:
     _check_escapes(host)
     if found := _ASCII_ESCAPE.search(host):
-        raise _Refused(f"invalid URL escape {quoted(host[found.start() : found.start() + 3])}")
+        raise _Rejected(f"invalid URL escape {quoted(host[found.start() : found.start() + 3])}")
     if found := _NOT_IN_HOST.search(host):
-        raise _Refused(f"invalid character {quoted(found[0])} in host name")
+        raise _Rejected(f"invalid character {quoted(found[0])} in host name")
     return unquote_to_bytes(host).decode(errors="replace")
 
 
@@ -157,7 +157,7 @@ def _literal(host: str) -> str:
     """An address of version 6 in brackets, its zone after `%25`."""
     end = host.rfind("]")
     if end < 0:
-        raise _Refused("missing ']' in host")
+        raise _Rejected("missing ']' in host")
     _check_port(host[end + 1 :])
     address, zoned, zone = host[1:end].partition("%25")
     shown = _plain(address)
@@ -172,6 +172,6 @@ def _check_address(text: str) -> None:
     try:
         found = ipaddress.ip_address(text)
     except ValueError:
-        raise _Refused(f"invalid host: ParseAddr({quoted(text)}): unable to parse IP") from None
+        raise _Rejected(f"invalid host: ParseAddr({quoted(text)}): unable to parse IP") from None
     if found.version == 4:
-        raise _Refused("invalid IP-literal")
+        raise _Rejected("invalid IP-literal")

@@ -1,6 +1,6 @@
 """AlwaysAdmit and AlwaysDeny, for testing a chain of plugins."""
 
-from kajitori.apiserver.admission.plugin import Plugin, refusal
+from kajitori.apiserver.admission.plugin import Plugin, rejection
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 
 
@@ -12,7 +12,7 @@ class AlwaysAdmit(Plugin):
 
 class AlwaysDeny(Plugin):
     async def mutate(self, request: AdmissionRequest) -> None:
-        raise refusal(request, "admission control is denying all modifications")
+        raise rejection(request, "admission control is denying all modifications")
 
     async def validate(self, request: AdmissionRequest) -> None:
-        raise refusal(request, "admission control is denying all modifications")
+        raise rejection(request, "admission control is denying all modifications")

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of
 from kajitori.api.objects.pods import amount, node_name, pod_requests
-from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
 _TOPOLOGY = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
@@ -55,13 +55,13 @@ class PodResizeValidator(Plugin):
             return
         node = self._objects.cached(core.NODE, name)
         if node is None:
-            raise refusal(request, f'node "{name}" not found')
+            raise rejection(request, f'node "{name}" not found')
         if (system := labels_of(node).get(_OS, "linux")) != "linux":
             why = f'pod resize is only supported on linux nodes, node "{name}" is "{system}"'
-            raise refusal(request, why, cause="UnsupportedPlatform")
+            raise rejection(request, why, cause="UnsupportedPlatform")
         if too_much := "; ".join(_too_much(pod, (node.get("status") or {}).get("allocatable") or {})):
             why = f"node didn't have enough allocatable resources: {too_much}"
-            raise refusal(request, why, cause="NodeCapacity")
+            raise rejection(request, why, cause="NodeCapacity")
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return ()

@@ -5,7 +5,7 @@ import binascii
 from typing import TYPE_CHECKING
 
 from kajitori.api.meta import Object
-from kajitori.apiserver.admission.plugin import Plugin, refusal, subject
+from kajitori.apiserver.admission.plugin import Plugin, rejection, subject
 from kajitori.apiserver.requests.interfaces import (
     AdmissionRequest,
     Attributes,
@@ -37,7 +37,7 @@ class CertificateApproval(Plugin):
             return
         signer = request.old["spec"].get("signerName", "")
         if not await may_for_signer(self._authorizer, request.user, "approve", signer):
-            raise refusal(request, f'user not permitted to approve requests with signerName "{signer}"')
+            raise rejection(request, f'user not permitted to approve requests with signerName "{signer}"')
 
 
 class CertificateSigning(Plugin):
@@ -56,7 +56,7 @@ class CertificateSigning(Plugin):
             return
         signer = request.old["spec"].get("signerName", "")
         if not await may_for_signer(self._authorizer, request.user, "sign", signer):
-            raise refusal(request, f'user not permitted to sign requests with signerName "{signer}"')
+            raise rejection(request, f'user not permitted to sign requests with signerName "{signer}"')
 
 
 class CertificateSubjectRestriction(Plugin):
@@ -69,7 +69,7 @@ class CertificateSubjectRestriction(Plugin):
             return
         spec = subject(request)["spec"]
         if spec.get("signerName") == _CLIENT_SIGNER and "system:masters" in _organizations(spec):
-            raise refusal(request, f"use of {_CLIENT_SIGNER} signer with system:masters group is not allowed")
+            raise rejection(request, f"use of {_CLIENT_SIGNER} signer with system:masters group is not allowed")
 
 
 async def may_for_signer(authorizer: Authorizer, user: User, verb: str, signer: str) -> bool:

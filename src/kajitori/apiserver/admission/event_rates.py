@@ -38,7 +38,7 @@ class _Limit:
         self.key_of = _KEYS[limit.type]
         self._buckets: BoundedCache[str, TokenBucket] = BoundedCache(limit.buckets_max)
 
-    def refusal(self, key: str, now_s: float) -> str:
+    def rejection(self, key: str, now_s: float) -> str:
         """The error for a request beyond the limit; "" if it is within."""
         limit = self._limit
         bucket = self._buckets.use(key)
@@ -54,16 +54,16 @@ class EventRateLimit(Plugin):
         """The first process of a server has the buckets."""
         self._limits = [_Limit(limit) for limit in limits]
         self._clock = clock
-        self._refusals: Callable[[list[str]], Awaitable[list[str]]] = self._take
+        self._rejections: Callable[[list[str]], Awaitable[list[str]]] = self._take
         if worker_group is not None and limits:
-            self._refusals = worker_group.in_first("event rates", self._take)
+            self._rejections = worker_group.in_first("event rates", self._take)
 
     async def _take(self, keys: list[str]) -> list[str]:
         now_s = self._clock.monotonic()
-        return [text for limit, key in zip(self._limits, keys, strict=True) if (text := limit.refusal(key, now_s))]
+        return [text for limit, key in zip(self._limits, keys, strict=True) if (text := limit.rejection(key, now_s))]
 
     async def validate(self, request: AdmissionRequest) -> None:
         if request.operation not in (Operation.CREATE, Operation.UPDATE) or request.dry_run:
             return
-        if refused := await self._refusals([limit.key_of(request) for limit in self._limits]):
-            raise TooManyRequests(refused[0] if len(refused) == 1 else f"[{', '.join(refused)}]")
+        if rejected := await self._rejections([limit.key_of(request) for limit in self._limits]):
+            raise TooManyRequests(rejected[0] if len(rejected) == 1 else f"[{', '.join(rejected)}]")

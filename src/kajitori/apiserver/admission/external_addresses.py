@@ -1,6 +1,6 @@
 """DenyServiceExternalIPs: a Service cannot claim traffic to arbitrary addresses (CVE-2020-8554)."""
 
-from kajitori.apiserver.admission.plugin import Plugin, refusal, subject
+from kajitori.apiserver.admission.plugin import Plugin, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 
 
@@ -14,4 +14,4 @@ class DenyServiceExternalIPs(Plugin):
             return
         new, old = ((obj or {"spec": {}})["spec"].get("externalIPs") or () for obj in (subject(request), request.old))
         if not set(new) <= set(old):
-            raise refusal(request, "Use of external IPs is denied by admission control")
+            raise rejection(request, "Use of external IPs is denied by admission control")

@@ -8,7 +8,7 @@ import orjson
 
 from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, annotations_of
-from kajitori.apiserver.admission.plugin import PODS, Plugin, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Plugin, rejection, subject
 from kajitori.apiserver.admission.plugin_settings import ImagePolicy
 from kajitori.apiserver.external.remote import Answers, RemoteError
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
@@ -49,7 +49,7 @@ class AlwaysPullImages(Plugin):
             if holder.get(field) != "Always"
         ]
         if wrong:
-            raise refusal(request, ", ".join(wrong))
+            raise rejection(request, ", ".join(wrong))
 
 
 def _policies(pod: Object) -> Iterator[tuple[str, Object, str]]:
@@ -102,7 +102,7 @@ class ImagePolicyWebhook(Plugin):
                 log.warning("the image policy webhook did not respond, so the pod is admitted: %s", error)
                 request.annotations[f"{_AUDIT}failed-open"] = "true"
                 return
-            raise refusal(request, str(error)) from None
+            raise rejection(request, str(error)) from None
         for key, value in (status.get("auditAnnotations") or {}).items():
             request.annotations[_AUDIT + key] = value
         if status.get("allowed") is not True:
@@ -111,8 +111,8 @@ class ImagePolicyWebhook(Plugin):
     @staticmethod
     def _denied(request: AdmissionRequest, reason: str) -> Forbidden:
         if not reason:
-            return refusal(request, "one or more images rejected by webhook backend")
-        return refusal(request, f"image policy webhook backend denied one or more images: {reason}")
+            return rejection(request, "one or more images rejected by webhook backend")
+        return rejection(request, f"image policy webhook backend denied one or more images: {reason}")
 
     async def _reviewed(self, spec: Object) -> Object:
         async def ask() -> tuple[Object, float]:

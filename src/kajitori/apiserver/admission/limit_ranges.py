@@ -10,7 +10,7 @@ from kajitori.api.meta import Object, is_deleting
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.api.values import quantity
 from kajitori.api.values.quantity import Quantity
-from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, rejection, subject
 from kajitori.apiserver.authz.rbac import aggregated
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
@@ -43,7 +43,7 @@ class LimitRanger(Plugin):
         for limit_range in self._objects.cached_list(core.LIMIT_RANGE, request.namespace):
             errors = [error for item in limit_range["spec"].get("limits") or () for error in check(item, spec)]
             if said := aggregated(errors):
-                raise refusal(request, said[0])
+                raise rejection(request, said[0])
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return (core.LIMIT_RANGE,)

@@ -42,7 +42,7 @@ class AdmissionFigures:
         self._requests = Counter(
             f"{_WEBHOOK}request_total", "Requests to webhooks.", "name type operation code rejected"
         )
-        self._refusals = Counter(
+        self._rejections = Counter(
             f"{_WEBHOOK}rejection_count",
             "Requests rejected by a webhook or because of a webhook error.",
             "name type operation error_type rejection_code",
@@ -75,8 +75,8 @@ class AdmissionFigures:
         self._requests.add(*asked, _code(code), shown)
         self._durations.add(duration_s, *asked, shown)
 
-    def refused(self, asked: CallLabels, why: str, code: int) -> None:
-        self._refusals.add(*asked, why, _code(code))
+    def rejected(self, asked: CallLabels, why: str, code: int) -> None:
+        self._rejections.add(*asked, why, _code(code))
 
     def failed_open(self, asked: CallLabels) -> None:
         self._failed_open.add(asked.webhook, asked.step)
@@ -98,7 +98,7 @@ class AdmissionFigures:
 
     @property
     def families(self) -> tuple[Family, ...]:
-        counters = (self._requests, self._refusals, self._failed_open, self._checks, self._mutations, self._pods)
+        counters = (self._requests, self._rejections, self._failed_open, self._checks, self._mutations, self._pods)
         timed = (self._durations, self._mutation_durations)
         return (*self.steps.families, *(found.family for found in (*timed, *counters)))
 

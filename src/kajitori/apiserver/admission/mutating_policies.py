@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from kajitori.api.kinds import admissionregistration
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies, EvaluationContext
-from kajitori.apiserver.admission.plugin import Configured, RestsOn, refusal
+from kajitori.apiserver.admission.plugin import Configured, RestsOn, rejection
 from kajitori.apiserver.admission.policy_matching import Matching, PolicyEvaluation
 from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
 from kajitori.apiserver.admission.versions import converted, kind_of_document
@@ -155,7 +155,7 @@ class _Turn:
         """Raises Forbidden if a policy failed. The status code is always 403, whatever the reason is."""
         if not self.failures:
             return
-        error = refusal(self.request, "")
+        error = rejection(self.request, "")
         error.message = self.failures[0]
         error.args = (error.message,)
         error.details = {**(error.details or {}), "causes": [{"message": failure} for failure in self.failures]}

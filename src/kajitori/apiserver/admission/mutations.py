@@ -17,7 +17,7 @@ from kajitori.api.expressions.evaluation import OutOfBudget
 from kajitori.api.meta import Object
 from kajitori.api.patch import json_patch, typed
 from kajitori.api.patch.configuration import undeclared
-from kajitori.api.patch.refusals import not_registered
+from kajitori.api.patch.rejections import not_registered
 from kajitori.api.resource import Resource
 from kajitori.api.schema import Undecodable, conform
 from kajitori.api.schema.nodes import ANY, LIST, MAP, STRUCT, Node

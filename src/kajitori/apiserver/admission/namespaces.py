@@ -8,7 +8,7 @@ from contextlib import suppress
 from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds import core
 from kajitori.api.meta import is_deleting
-from kajitori.apiserver.admission.plugin import Plugin, RestsOn, refusal
+from kajitori.apiserver.admission.plugin import Plugin, RestsOn, rejection
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
 _IMMORTAL = ("default", "kube-system", "kube-public")
@@ -24,7 +24,7 @@ class NamespaceLifecycle(Plugin):
         resource = request.resource
         if resource.plural == "namespaces" and not resource.group:
             if request.operation is Operation.DELETE and request.name in _IMMORTAL:
-                raise refusal(request, "this namespace may not be deleted")
+                raise rejection(request, "this namespace may not be deleted")
             return
         if not resource.namespaced or request.operation is not Operation.CREATE:
             return
@@ -34,7 +34,7 @@ class NamespaceLifecycle(Plugin):
         if not is_deleting(namespace):
             return
         name = request.namespace
-        error = refusal(request, f"unable to create new content in namespace {name} because it is being terminated")
+        error = rejection(request, f"unable to create new content in namespace {name} because it is being terminated")
         cause = {
             "reason": "NamespaceTerminating",
             "message": f"namespace {name} is being terminated",

@@ -12,7 +12,7 @@ from kajitori.api.objects.pods import MIRROR
 from kajitori.apiserver.admission.certificates import common_name_of
 from kajitori.apiserver.admission.machine_addresses import unseen_address
 from kajitori.apiserver.admission.mirror_pods import is_mirror
-from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, rejection, subject
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
@@ -111,77 +111,77 @@ class NodeRestriction(Plugin):
             self._bound_here(request, node, "can only evict pods with spec.nodeName set to itself", "node {}")
         elif request.subresource not in ("", "status"):
             why = f"unexpected pod subresource \"{request.subresource}\", only 'status' and 'eviction' are allowed"
-            raise refusal(request, why)
+            raise rejection(request, why)
         elif request.operation is Operation.CREATE:
             self._mirror_pod(request, node)
         elif request.operation is Operation.DELETE:
             self._bound_here(request, node, "can only delete pods with spec.nodeName set to itself")
         elif not request.subresource:
-            raise refusal(request, f'unexpected operation "{request.operation}"')
+            raise rejection(request, f'unexpected operation "{request.operation}"')
         else:
             self._bound_here(request, node, "can only update pod status for pods with spec.nodeName set to itself")
             if request.old is not None and labels_of(subject(request)) != labels_of(request.old):
-                raise refusal(request, f'node "{node}" cannot update labels through pod status')
+                raise rejection(request, f'node "{node}" cannot update labels through pod status')
             if request.old is not None and _claims(subject(request)) != _claims(request.old):
-                raise refusal(request, f'node "{node}" cannot update resource claim statues')
+                raise rejection(request, f'node "{node}" cannot update resource claim statues')
             if request.old is not None and _extended(subject(request)) != _extended(request.old):
-                raise refusal(request, f'node "{node}" cannot update extended resource claim status')
+                raise rejection(request, f'node "{node}" cannot update extended resource claim status')
 
     def _bound_here(self, request: AdmissionRequest, node: str, rule: str, who: str = 'node "{}"') -> None:
         pod = request.old or self._objects.cached(core.POD, request.name, request.namespace)
         if pod is None:
             raise NotFound.of("", "pod", request.name)
         if pod["spec"].get("nodeName") != node:
-            raise refusal(request, f"{who.format(node)} {rule}")
+            raise rejection(request, f"{who.format(node)} {rule}")
 
     def _mirror_pod(self, request: AdmissionRequest, node: str) -> None:
         pod = subject(request)
         spec = pod["spec"]
         if not is_mirror(pod):
-            raise refusal(
+            raise rejection(
                 request, f'pod does not have "{MIRROR}" annotation, node "{node}" can only create mirror pods'
             )
         if spec.get("nodeName") != node:
-            raise refusal(request, f'node "{node}" can only create pods with spec.nodeName set to itself')
+            raise rejection(request, f'node "{node}" can only create pods with spec.nodeName set to itself')
         self._owned_by_node(request, node)
         if named := kind_referenced(pod):
-            raise refusal(request, f'node "{node}" can not create pods that reference {named}')
+            raise rejection(request, f'node "{node}" can not create pods that reference {named}')
 
     def _owned_by_node(self, request: AdmissionRequest, node: str) -> None:
         owners, who = subject(request)["metadata"].get("ownerReferences") or [], f'node "{node}"'
         if len(owners) > 1:
-            raise refusal(request, f"{who} can only create pods with a single owner reference set to itself")
+            raise rejection(request, f"{who} can only create pods with a single owner reference set to itself")
         if not owners or [owners[0].get(key) for key in ("apiVersion", "kind", "name")] != ["v1", "Node", node]:
-            raise refusal(request, f"{who} can only create pods with an owner reference set to itself")
+            raise rejection(request, f"{who} can only create pods with an owner reference set to itself")
         (owner,) = owners
         if not owner.get("controller"):
-            raise refusal(request, f"{who} can only create pods with a controller owner reference set to itself")
+            raise rejection(request, f"{who} can only create pods with a controller owner reference set to itself")
         if owner.get("blockOwnerDeletion"):
-            raise refusal(request, f"{who} must not set blockOwnerDeletion on an owner reference")
+            raise rejection(request, f"{who} must not set blockOwnerDeletion on an owner reference")
         own = self._objects.cached(core.NODE, node)
         if own is None:
             raise NotFound.of("", "node", node)
         if owner.get("uid") != uid_of(own):
-            raise refusal(request, f"node {node} UID mismatch: expected {owner.get('uid')} got {uid_of(own)}")
+            raise rejection(request, f"node {node} UID mismatch: expected {owner.get('uid')} got {uid_of(own)}")
 
     def _node(self, request: AdmissionRequest, node: str) -> None:
         if request.name != node and name_of(request.object or request.old or {"metadata": {}}) != node:
-            raise refusal(request, f'node "{node}" is not allowed to modify node "{request.name}"')
+            raise rejection(request, f'node "{node}" is not allowed to modify node "{request.name}"')
         if request.object and (address := unseen_address(request.object, request.old, request.peer, self._node_ranges)):
             why = (
                 f"connected from {request.peer}: a node may only set that address in {MACHINE_IP}; an administrator "
                 "may set any"
             )
-            raise refusal(request, f'node "{node}" is not at {address}, but {why}')
+            raise rejection(request, f'node "{node}" is not at {address}, but {why}')
         if request.operation is Operation.CREATE:
             restricted = [label for label in labels_of(subject(request)) if _is_restricted(label)]
         elif request.operation is Operation.UPDATE and request.old is not None:
             new, old = subject(request), request.old
             restricted = _changed_restricted(new, old)
             if _taints(new) != _taints(old):
-                raise refusal(request, f'node "{node}" is not allowed to modify taints')
+                raise rejection(request, f'node "{node}" is not allowed to modify taints')
             if _owners(new) != _owners(old):
-                raise refusal(request, f'node "{node}" is not allowed to modify ownerReferences')
+                raise rejection(request, f'node "{node}" is not allowed to modify ownerReferences')
         elif request.operation is Operation.DELETE:
             self._own_end(request, node)
             return
@@ -191,7 +191,7 @@ class NodeRestriction(Plugin):
             names = ", ".join(sorted(restricted))
             verb = "set the following" if request.operation is Operation.CREATE else "modify"
             who = f'node "{node}" ' if request.operation is Operation.CREATE else ""
-            raise refusal(request, f"{who}is not allowed to {verb} labels: {names}")
+            raise rejection(request, f"{who}is not allowed to {verb} labels: {names}")
 
     def _own_end(self, request: AdmissionRequest, node: str) -> None:
         """A node may delete itself if it could then register as it is now. It must not lose what others gave it."""
@@ -201,11 +201,11 @@ class NodeRestriction(Plugin):
         ]
         given += [label for label in labels_of(old) if _is_restricted(label)]
         if given:
-            raise refusal(request, f'node "{node}" must not delete itself while it has {", ".join(sorted(given))}')
+            raise rejection(request, f'node "{node}" must not delete itself while it has {", ".join(sorted(given))}')
 
     def _lease(self, request: AdmissionRequest, node: str) -> None:
         if request.namespace != "kube-node-lease":
-            raise refusal(request, 'can only access leases in the "kube-node-lease" system namespace')
+            raise rejection(request, 'can only access leases in the "kube-node-lease" system namespace')
         self._own_name(request, node, "node lease")
 
     def _csi_node(self, request: AdmissionRequest, node: str) -> None:
@@ -219,7 +219,7 @@ class NodeRestriction(Plugin):
         if request.operation is Operation.UPDATE or whose is None or whose["spec"].get("nodeName") == node:
             return
         done = "create" if request.operation is Operation.CREATE else "delete"
-        raise refusal(request, f"can only {done} ResourceSlice with the same NodeName as the requesting node")
+        raise rejection(request, f"can only {done} ResourceSlice with the same NodeName as the requesting node")
 
     def _volume(self, request: AdmissionRequest, node: str) -> None:
         """A node may report that it has created or removed the directory of a local-path volume, or why it could not
@@ -228,21 +228,21 @@ class NodeRestriction(Plugin):
         if old and new and local_path.node_of(old) == node and _is_creation_report(new, old):
             return
         if old is None or new is None or not local_path.awaits_cleanup(old, node):
-            raise refusal(
+            raise rejection(
                 request, f'node "{node}" can only update local-path volumes that are waiting for it to clean them up'
             )
         if _without_finalizers(new) != _without_finalizers(old):
-            raise refusal(request, f'node "{node}" can only remove the finalizer of a volume')
+            raise rejection(request, f'node "{node}" can only remove the finalizer of a volume')
 
     @staticmethod
     def _claim(request: AdmissionRequest, node: str) -> None:
         """A node may only report the size of a claim and the progress of resizing it."""
         old, new = request.old, request.object
         if request.subresource != "status":
-            raise refusal(request, "may only update PVC status")
+            raise rejection(request, "may only update PVC status")
         if old is not None and new is not None and _beside_growth(new) != _beside_growth(old):
             why = "is not allowed to update fields other than status.quantity and status.conditions"
-            raise refusal(request, f'node "{node}" {why}')
+            raise rejection(request, f'node "{node}" {why}')
 
     @staticmethod
     def _endpoint_slice(request: AdmissionRequest, node: str) -> None:
@@ -255,7 +255,7 @@ class NodeRestriction(Plugin):
             or labels_of(slice_).get("kubernetes.io/service-name") != "kube-dns"
             or any(end != (node, {"forNodes": [{"name": node}]}) for end in ends)
         ):
-            raise refusal(request, f'node "{node}" can only write the EndpointSlice of its own DNS server')
+            raise rejection(request, f'node "{node}" can only write the EndpointSlice of its own DNS server')
 
     @staticmethod
     def _signing_request(request: AdmissionRequest, node: str) -> None:
@@ -265,13 +265,13 @@ class NodeRestriction(Plugin):
         ):
             return
         if common_name_of(subject(request)["spec"]) != f"system:node:{node}":
-            raise refusal(request, f"can only create a node CSR with CN=system:node:{node}")
+            raise rejection(request, f"can only create a node CSR with CN=system:node:{node}")
 
     @staticmethod
     def _own_name(request: AdmissionRequest, node: str, what: str) -> None:
         name = name_of(request.object) if request.object is not None else request.name
         if name != node:
-            raise refusal(request, f"can only access {what} with the same name as the requesting node")
+            raise rejection(request, f"can only access {what} with the same name as the requesting node")
 
 
 _UNCOMPARED = ("finalizers", "managedFields", "resourceVersion")

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
-from kajitori.apiserver.admission.plugin import PODS, Plugin, kind_of, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Plugin, kind_of, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Authorizer, Operation, Verdict, decided
 
 _WRITES = (Operation.CREATE, Operation.UPDATE)
@@ -36,7 +36,7 @@ class OwnerReferencesPermissionEnforcement(Plugin):
             )
             verdict, reason = await decided(self._authorizer, deletion)
             if verdict is not Verdict.ALLOW:
-                raise refusal(request, f"cannot set an ownerRef on a resource you can't delete: {reason}, <nil>")
+                raise rejection(request, f"cannot set an ownerRef on a resource you can't delete: {reason}, <nil>")
         if blocking := list(_newly_blocking(new, old)):
             await self._check_finalizers(request, blocking)
 
@@ -51,7 +51,7 @@ class OwnerReferencesPermissionEnforcement(Plugin):
             resource = self._registry.by_kind(api_version, kind)
             if resource is None:
                 why = f"cannot find RESTMapping for APIVersion {api_version} Kind {kind}"
-                raise refusal(request, f"cannot set blockOwnerDeletion in this case because {why}")
+                raise rejection(request, f"cannot set blockOwnerDeletion in this case because {why}")
             asked = Attributes(
                 request.user,
                 "update",
@@ -65,7 +65,7 @@ class OwnerReferencesPermissionEnforcement(Plugin):
             verdict, reason = await decided(self._authorizer, asked)
             if verdict is not Verdict.ALLOW:
                 why = "an ownerReference refers to a resource you can't set finalizers on"
-                raise refusal(request, f"cannot set blockOwnerDeletion if {why}: {reason}, <nil>")
+                raise rejection(request, f"cannot set blockOwnerDeletion if {why}: {reason}, <nil>")
 
 
 def _owners(obj: Object | None) -> list[Object]:

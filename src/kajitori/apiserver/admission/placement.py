@@ -10,7 +10,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects.pods import BEST_EFFORT, qos_class
 from kajitori.api.validation.resources import is_extended
-from kajitori.apiserver.admission.plugin import PODS, Plugin, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Plugin, rejection, subject
 from kajitori.apiserver.admission.plugin_settings import DEFAULT_SELECTOR, Tolerations, labels_of_selector
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
@@ -55,12 +55,12 @@ class PodNodeSelector(Plugin):
         self._check(request, chosen, await self._wanted(request))
         allowed = self._parsed(self._selectors.get(request.namespace, ""))
         if allowed and any(allowed.get(key) != value for key, value in chosen.items()):
-            raise refusal(request, "pod node label selector labels conflict with its namespace whitelist")
+            raise rejection(request, "pod node label selector labels conflict with its namespace whitelist")
 
     @staticmethod
     def _check(request: AdmissionRequest, chosen: Mapping[str, str], wanted: Mapping[str, str]) -> None:
         if any(chosen.get(key, value) != value for key, value in wanted.items()):
-            raise refusal(request, "pod node label selector conflicts with its namespace node label selector")
+            raise rejection(request, "pod node label selector conflicts with its namespace node label selector")
 
     async def _wanted(self, request: AdmissionRequest) -> Mapping[str, str]:
         annotations = await _annotations(self._objects, request.namespace)
@@ -179,4 +179,4 @@ class LimitPodHardAntiAffinityTopology(Plugin):
         for term in apart.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
             if (key := term.get("topologyKey", "")) != _HOSTNAME:
                 why = f"affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey {key} but only key"
-                raise refusal(request, f"{why} {_HOSTNAME} is allowed")
+                raise rejection(request, f"{why} {_HOSTNAME} is allowed")

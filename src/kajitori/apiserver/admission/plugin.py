@@ -1,4 +1,4 @@
-"""The base class of admission plugins, the error with which they refuse requests, and the chain that runs them."""
+"""The base class of admission plugins, the error with which they reject requests, and the chain that runs them."""
 
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
@@ -49,7 +49,7 @@ class Plugin:
         """Changes `request.object` in place, or raises a StatusError."""
 
     async def validate(self, request: AdmissionRequest) -> None:
-        """Raises a StatusError to refuse the request."""
+        """Raises a StatusError to reject the request."""
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         """For a create that has passed: the kinds whose stored objects influenced this plugin. Until one of them
@@ -132,7 +132,7 @@ class Chain(Plugin):
                 for plugin in plugins:
                     await plugin.mutate(request)
         except StatusError:
-            step.refused(plugin, figures.now_s() - began_s)
+            step.rejected(plugin, figures.now_s() - began_s)
             raise
         step.passed(figures.now_s() - began_s)
 
@@ -153,7 +153,7 @@ class Chain(Plugin):
                     await plugin.validate(request)
                     timer.passed(plugin)
         except StatusError:
-            step.refused(plugin, figures.now_s() - began_s)
+            step.rejected(plugin, figures.now_s() - began_s)
             raise
         step.passed(figures.now_s() - began_s)
 
@@ -176,7 +176,7 @@ class Chain(Plugin):
                 await plugin.validate(request)
             except StatusError:
                 if figures is not None:
-                    figures.step("validate", request.operation._value_).refused(plugin, figures.now_s() - began_s)
+                    figures.step("validate", request.operation._value_).rejected(plugin, figures.now_s() - began_s)
                 raise
         if figures is not None:
             figures.step("admit", request.operation._value_).repeated(0.0)
@@ -233,7 +233,7 @@ def subject(request: AdmissionRequest) -> Object:
     return request.object
 
 
-def refusal(request: AdmissionRequest, why: str, *, cause: str = "") -> Forbidden:
+def rejection(request: AdmissionRequest, why: str, *, cause: str = "") -> Forbidden:
     """The error `pods "x" is forbidden: why`. `cause` is a machine-readable reason."""
     meta = (request.object or {}).get("metadata") or {}
     name = request.name or meta.get("name") or meta.get("generateName") or "Unknown"

@@ -214,7 +214,7 @@ _READERS: Mapping[str, Callable[[Section], dict[str, Any]]] = {
 }
 
 
-def refuse_unconfigured(plugins_on: Sequence[str] | frozenset[str], settings: PluginSettings) -> None:
+def reject_unconfigured(plugins_on: Sequence[str] | frozenset[str], settings: PluginSettings) -> None:
     """Rejects two plugins that need settings but have none. Raises BadConfiguration."""
     for name, told in (("EventRateLimit", settings.event_limits), ("ImagePolicyWebhook", settings.image_policy)):
         if name in plugins_on and not told:

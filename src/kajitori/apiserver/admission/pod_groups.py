@@ -3,7 +3,7 @@
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.pod_groups import FINALIZER, POD_GROUP, WORKLOAD
 from kajitori.api.meta import Object, is_deleting
-from kajitori.apiserver.admission.plugin import Plugin, RestsOn, kind_of, refusal, subject
+from kajitori.apiserver.admission.plugin import Plugin, RestsOn, kind_of, rejection, subject
 from kajitori.apiserver.admission.pod_templates import SPECS, spec_at
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
@@ -35,7 +35,7 @@ class PodGroupWorkloadExists(Plugin):
             return
         reference = ((subject(request).get("spec") or {}).get("podGroupTemplateRef") or {}).get("workload")
         if reference and (problem := await self._problem(reference, request.namespace)):
-            raise refusal(request, f"PodGroup rejected: {problem}")
+            raise rejection(request, f"PodGroup rejected: {problem}")
 
     async def _problem(self, reference: Object, namespace: str) -> str:
         name, template = reference.get("workloadName") or "", reference.get("podGroupTemplateName")

@@ -8,7 +8,7 @@ from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.apiserver.admission.metrics import AdmissionFigures
-from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, rejection, subject
 from kajitori.apiserver.admission.plugin_settings import PodSecuritySettings
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, LATEST, PRIVILEGED, RESTRICTED, violations
 from kajitori.apiserver.admission.pod_templates import TEMPLATES
@@ -83,7 +83,7 @@ class PodSecurity(Plugin):
                 continue
             text = f'PodSecurity "{level}:{version}": {", ".join(map(str, found))}'
             if mode == "enforce":
-                raise refusal(request, f"violates {text}")
+                raise rejection(request, f"violates {text}")
             self._note(request, mode, f"would violate {text}")
 
     def _template(self, request: AdmissionRequest, path: tuple[str, ...]) -> None:

@@ -2,7 +2,7 @@
 
 from kajitori.api.kinds import scheduling
 from kajitori.api.meta import Object, name_of
-from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
 _PRIORITY_CLASSES: Kind = ("scheduling.k8s.io", "priorityclasses")
@@ -39,7 +39,7 @@ class Priority(Plugin):
             return
         if priority_class.get("globalDefault") and default:
             why = f"PriorityClass {name_of(default)} is already marked as default. Only one default can exist"
-            raise refusal(request, why)
+            raise rejection(request, why)
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return (scheduling.PRIORITY_CLASS,)
@@ -49,7 +49,7 @@ class Priority(Plugin):
         if name:
             found = self._objects.cached(scheduling.PRIORITY_CLASS, name)
             if found is None:
-                raise refusal(request, f"no PriorityClass with name {name} was found")
+                raise rejection(request, f"no PriorityClass with name {name} was found")
         else:
             found = self._default()
             if found is not None:
@@ -58,13 +58,13 @@ class Priority(Plugin):
         policy = (found.get("preemptionPolicy") if found else None) or _PREEMPTS
         given, given_policy = spec.get("priority"), spec.get("preemptionPolicy")
         if given is not None and given != value:
-            raise refusal(
+            raise rejection(
                 request,
                 f"the integer value of priority ({given}) must not be provided in pod spec; "
                 f"priority admission controller computed {value} from the given PriorityClass name",
             )
         if given_policy is not None and given_policy != policy:
-            raise refusal(
+            raise rejection(
                 request,
                 f"the string value of PreemptionPolicy ({given_policy}) must not be provided in pod spec; "
                 f"priority admission controller computed {policy} from the given PriorityClass name",

@@ -1,4 +1,4 @@
-"""--allow-privileged=false: refuses privileged containers. As upstream does, it reports them as validation errors."""
+"""--allow-privileged=false: rejects privileged containers. As upstream does, it reports them as validation errors."""
 
 from collections.abc import Iterator
 

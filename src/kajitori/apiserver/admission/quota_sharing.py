@@ -104,16 +104,16 @@ class SharedReservations:
         try:
             while together := self._asked.pop(namespace, []):
                 try:
-                    refusals = await self._settle(namespace, together)
+                    rejections = await self._settle(namespace, together)
                 except Exception as error:
-                    refusals = [error] * len(together)
-                for asked, refused in zip(together, refusals, strict=True):
+                    rejections = [error] * len(together)
+                for asked, rejected in zip(together, rejections, strict=True):
                     if asked.answer.done():
                         continue
-                    if refused is None:
+                    if rejected is None:
                         asked.answer.set_result(None)
                     else:
-                        asked.answer.set_exception(refused)
+                        asked.answer.set_exception(rejected)
         finally:
             del self._serving[namespace]
             for asked in (*together, *self._asked.pop(namespace, [])):
@@ -127,13 +127,13 @@ class SharedReservations:
             # No await until the decision, so that objects and reservations have the same revision of the cache.
             found = self._objects.cached(QUOTA_RESERVATIONS, namespace)
             version = found["metadata"]["resourceVersion"] if found is not None else ""
-            refusals, reserved = self._decide(namespace, together)
-            if not sure and any(refusals):
+            rejections, reserved = self._decide(namespace, together)
+            if not sure and any(rejections):
                 await self._objects.caught_up()  # something may have been freed
                 sure = True
                 continue
             if not reserved:
-                return refusals
+                return rejections
             listed = {uid: one.document() for uid, one in self._reservations.active(namespace).items()} | reserved
             try:
                 await self._write(namespace, version, listed)
@@ -141,24 +141,24 @@ class SharedReservations:
                 await self._objects.caught_up()
                 continue
             await self._objects.caught_up()
-            return refusals
+            return rejections
 
     def _decide(self, namespace: str, together: list[_Asked]) -> tuple[list[Exception | None], dict[str, Object]]:
         """Decides the requests in order. Each sees the reservations of those before it."""
-        refusals: list[Exception | None] = []
+        rejections: list[Exception | None] = []
         held, before = self._reservations.held(namespace), self._reservations.active(namespace)
         for asked in together:
             try:
                 reservation = None if asked.answer.done() else asked.decide()
-            except Forbidden as refused:
-                refusals.append(refused)
+            except Forbidden as rejected:
+                rejections.append(rejected)
                 continue
-            refusals.append(None)
+            rejections.append(None)
             if reservation is not None:
                 self._reservations.add(namespace, asked.uid, reservation, KEPT_S)
         after = self._reservations.active(namespace)
         self._reservations.restore(namespace, held)  # they only count once they are in the store
-        return refusals, {uid: one.document() for uid, one in after.items() if before.get(uid) is not one}
+        return rejections, {uid: one.document() for uid, one in after.items() if before.get(uid) is not one}
 
     async def _write(self, namespace: str, version: str, listed: Object) -> None:
         content = {"reservations": listed, "written": self._clock.now()}

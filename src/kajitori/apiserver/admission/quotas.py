@@ -23,7 +23,7 @@ from kajitori.api.quota_usage import (
 )
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, rejection, subject
 from kajitori.apiserver.admission.quota_reservations import Reservation, Reservations
 from kajitori.apiserver.admission.quota_sharing import QUOTA_RESERVATIONS, Decide, SharedReservations
 from kajitori.apiserver.admission.quota_sums import QuotaSums
@@ -149,10 +149,10 @@ class ResourceQuota(Plugin):
                 charged = growth(usage, self._ledger.usage_of(quota, kind, old))
             if charged or old is None or _takes_more([quota], kind, obj, old):
                 if kind == PODS and (missing := unspecified(names, obj)):
-                    raise refusal(request, f"failed quota: {name}: must specify {missing}")
+                    raise rejection(request, f"failed quota: {name}: must specify {missing}")
                 wanted = {n: charged[n] for n in names if n in charged}
                 if why := exceeded(quota, wanted, self._ledger.used(quota)):
-                    raise refusal(request, why)
+                    raise rejection(request, why)
             reserved[name] = {n: usage[n] for n in names if n in usage}
         if not reserved or request.dry_run:
             return None

@@ -13,7 +13,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.meta import Object
-from kajitori.api.patch.refusals import not_registered
+from kajitori.api.patch.rejections import not_registered
 from kajitori.api.schema import Undecodable, conform_definition
 from kajitori.kit.syntax_errors import json_error, literal, not_an_object
 

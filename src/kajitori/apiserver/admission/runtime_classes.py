@@ -8,7 +8,7 @@ from kajitori.api.kinds import node
 from kajitori.api.meta import Object
 from kajitori.api.values.quantity import parse
 from kajitori.apiserver.admission.placement import merged
-from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
 _OTHER = "Pod's Overhead doesn't match RuntimeClass's defined Overhead"
@@ -70,7 +70,7 @@ def _same(one: Mapping[str, str], other: Mapping[str, str]) -> bool:
 
 
 def _rejected(request: AdmissionRequest, why: str) -> Exception:
-    return refusal(request, f"pod rejected: {why}")
+    return rejection(request, f"pod rejected: {why}")
 
 
 def _merge_scheduling(request: AdmissionRequest, spec: Object, wanted: Object) -> None:
@@ -78,7 +78,7 @@ def _merge_scheduling(request: AdmissionRequest, spec: Object, wanted: Object) -
     for key, value in selector.items():
         if own.get(key, value) != value:
             why = "conflict: runtimeClass.scheduling.nodeSelector"
-            raise refusal(request, f"{why}[{key}] = {value}; pod.spec.nodeSelector[{key}] = {own[key]}")
+            raise rejection(request, f"{why}[{key}] = {value}; pod.spec.nodeSelector[{key}] = {own[key]}")
     if selector:
         spec["nodeSelector"] = {**own, **selector}
     if tolerations := [*(spec.get("tolerations") or ()), *(wanted.get("tolerations") or ())]:

@@ -11,7 +11,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
 from kajitori.apiserver.admission.mirror_pods import is_mirror, names_secrets
-from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, refusal, subject
+from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 from kajitori.kit.clock import Clock
 
@@ -68,7 +68,7 @@ class ServiceAccount(Plugin):
         name = pod["spec"].get("serviceAccountName")
         if not name:
             where = f"{request.namespace}/{pod['metadata'].get('name', '')}"
-            raise refusal(request, f"no service account specified for pod {where}")
+            raise rejection(request, f"no service account specified for pod {where}")
         account = await self._account(request, name)
         if annotations_of(account).get(_MOUNTABLE) not in _TRUE:
             return
@@ -76,7 +76,7 @@ class ServiceAccount(Plugin):
         unreferenced = _in_containers(spec, account, _LATER) if added_later else _unreferenced(spec, account)
         for what, kind in unreferenced:
             why = f"is not allowed because service account {name} does not reference that {kind}"
-            raise refusal(request, f"{what} {why}")
+            raise rejection(request, f"{what} {why}")
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return (core.SERVICE_ACCOUNT,)
@@ -93,7 +93,7 @@ class ServiceAccount(Plugin):
             except NotFound:
                 continue
         where = f"{request.namespace}/{name}"
-        raise refusal(request, f'error looking up service account {where}: serviceaccount "{name}" not found')
+        raise rejection(request, f'error looking up service account {where}: serviceaccount "{name}" not found')
 
     def _mount(self, spec: Object) -> None:
         """Mounts the volume in all containers that have no other mount at that path."""
@@ -115,13 +115,13 @@ class ServiceAccount(Plugin):
 def _check_mirror(request: AdmissionRequest, pod: Object) -> None:
     spec = pod["spec"]
     if spec.get("serviceAccountName"):
-        raise refusal(request, "a mirror pod may not reference service accounts")
+        raise rejection(request, "a mirror pod may not reference service accounts")
     if names_secrets(pod):
-        raise refusal(request, "a mirror pod may not reference secrets")
+        raise rejection(request, "a mirror pod may not reference secrets")
     for volume in spec.get("volumes") or ():
         for source in (volume.get("projected") or {}).get("sources") or ():
             if source.get("serviceAccountToken") is not None:
-                raise refusal(request, "a mirror pod may not use ServiceAccountToken volume projections")
+                raise rejection(request, "a mirror pod may not use ServiceAccountToken volume projections")
 
 
 def _unreferenced(spec: Object, account: Object) -> Iterator[tuple[str, str]]:

@@ -89,7 +89,7 @@ class Step:
         self._stands_for += 1
         self.passed(duration_s)
 
-    def refused(self, plugin: object, duration_s: float) -> None:
+    def rejected(self, plugin: object, duration_s: float) -> None:
         self.counts["true"][bisect_left(_BUCKETS_S, duration_s)] += 1
         self.sums_s["true"] += duration_s
         self._figures.plugin(plugin, self, "true", duration_s, 1)

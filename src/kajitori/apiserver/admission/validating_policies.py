@@ -9,7 +9,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.kinds import admissionregistration
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.metrics import AdmissionFigures
-from kajitori.apiserver.admission.plugin import Configured, RestsOn, refusal
+from kajitori.apiserver.admission.plugin import Configured, RestsOn, rejection
 from kajitori.apiserver.admission.policy_matching import Matching, PolicyEvaluation
 from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
@@ -66,7 +66,7 @@ class ValidatingPolicies(Configured):
             for kind in policy_result.forgiven:
                 answer.forgiven(evaluation, kind)
             for why in policy_result.failures:
-                answer.refuse(evaluation, why)
+                answer.reject(evaluation, why)
             answer.note(evaluation.policy.name, policy_result.notes)
         answer.give()
 
@@ -77,12 +77,12 @@ class _Answer:
     def __init__(self, request: AdmissionRequest, figures: AdmissionFigures) -> None:
         self._request = request
         self._figures = figures
-        self._refusal: tuple[str, str] | None = None
+        self._rejection: tuple[str, str] | None = None
         self._notes: dict[str, list[str]] = {}
 
     def misconfigured(self, evaluation: "PolicyEvaluation[ValidationRules]", why: str = "") -> None:
         if not evaluation.policy.may_fail:
-            self.refuse(evaluation, why or evaluation.error)
+            self.reject(evaluation, why or evaluation.error)
 
     def denied(self, evaluation: "PolicyEvaluation[ValidationRules]", decision: "Decision") -> None:
         """Applies the binding's `validationActions`."""
@@ -95,7 +95,7 @@ class _Answer:
         for action in actions:
             self._figures.checked(policy, binding.name, decision.error, action.lower())
             if action == "Deny":
-                self.refuse(evaluation, decision.message, decision.reason)
+                self.reject(evaluation, decision.message, decision.reason)
             elif action == "Warn":
                 where = f"ValidatingAdmissionPolicy '{policy}' with binding '{binding.name}'"
                 self._request.warnings.append(f"Validation failed for {where}: {decision.message}")
@@ -113,11 +113,11 @@ class _Answer:
         assert evaluation.binding is not None
         self._figures.checked(evaluation.policy.name, evaluation.binding.name, error, "allow")
 
-    def refuse(self, evaluation: "PolicyEvaluation[ValidationRules]", why: str, reason: str = "") -> None:
-        if self._refusal is None:
+    def reject(self, evaluation: "PolicyEvaluation[ValidationRules]", why: str, reason: str = "") -> None:
+        if self._rejection is None:
             bound = f" with binding '{evaluation.binding.name}'" if evaluation.binding is not None else ""
             text = f"ValidatingAdmissionPolicy '{evaluation.policy.name}'{bound} denied request: {why}"
-            self._refusal = (text, reason or "Invalid")
+            self._rejection = (text, reason or "Invalid")
 
     def note(self, policy: str, notes: Iterable[tuple[str, str]]) -> None:
         """Collects audit annotations. Different values for the same key are joined."""
@@ -129,10 +129,10 @@ class _Answer:
     def give(self) -> None:
         """Writes the annotations. Raises StatusError if the request is rejected."""
         self._request.annotations.update(_joined(self._notes))
-        if self._refusal is None:
+        if self._rejection is None:
             return
-        message, reason = self._refusal
-        error = refusal(self._request, message)
+        message, reason = self._rejection
+        error = rejection(self._request, message)
         error.details = {**(error.details or {}), "causes": [{"message": message}]}
         error.status_reason, error.status_code = reason, _CODES.get(reason, 422)
         raise error

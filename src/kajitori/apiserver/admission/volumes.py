@@ -3,7 +3,7 @@
 from kajitori.api.kinds import storage
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.values import quantity
-from kajitori.apiserver.admission.plugin import Kind, Plugin, kind_of, refusal, subject
+from kajitori.apiserver.admission.plugin import Kind, Plugin, kind_of, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
 CLAIMS: Kind = ("", "persistentvolumeclaims")
@@ -51,12 +51,12 @@ class PersistentVolumeClaimResize(Plugin):
         if quantity.compare(_requested(claim), _requested(before)) <= 0:
             return
         if (before.get("status") or {}).get("phase") != "Bound":
-            raise refusal(request, "Only bound persistent volume claims can be expanded")
+            raise rejection(request, "Only bound persistent volume claims can be expanded")
         name = class_of(claim)
         found = self._objects.cached(storage.STORAGE_CLASS, name) if name and name == class_of(before) else None
         if found is None or not found.get("allowVolumeExpansion"):
             why = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc"
-            raise refusal(request, f"{why} must support resize")
+            raise rejection(request, f"{why} must support resize")
 
 
 def _requested(claim: Object) -> str:

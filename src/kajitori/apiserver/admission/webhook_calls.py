@@ -75,7 +75,7 @@ async def ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: D
     """Calls the webhook. Raises StatusError for a denial, and WebhookCallError if there is no usable response."""
     figures, clock, asked = inputs.around.figures, inputs.around.clock, asked_of(hook, inputs, mutating=mutating)
     if inputs.request.dry_run and hook.has_side_effects:
-        figures.refused(asked, INTERNAL, 0)
+        figures.rejected(asked, INTERNAL, 0)
         raise BadRequest(f'admission webhook "{hook.name}" does not support dry run')
     began_s = clock.monotonic()
     try:
@@ -85,11 +85,11 @@ async def ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: D
         if hook.may_fail:
             figures.failed_open(asked)
         else:
-            figures.refused(asked, UNANSWERED, _UNAVAILABLE)
+            figures.rejected(asked, UNANSWERED, _UNAVAILABLE)
         raise
     except StatusError as denied:
         figures.answered(asked, clock.monotonic() - began_s, denied.status_code, rejected=True)
-        figures.refused(asked, DENIED, denied.status_code)
+        figures.rejected(asked, DENIED, denied.status_code)
         raise
     figures.answered(asked, clock.monotonic() - began_s, 200, rejected=False)
     return answer

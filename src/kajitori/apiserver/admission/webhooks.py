@@ -12,7 +12,7 @@ import orjson
 from kajitori.api.errors import BadRequest, Forbidden, InternalError, StatusError, Timeout
 from kajitori.api.meta import Object
 from kajitori.api.patch import json_patch
-from kajitori.api.patch.refusals import not_registered
+from kajitori.api.patch.rejections import not_registered
 from kajitori.api.resource import Resource
 from kajitori.api.schema import Undecodable, conform
 from kajitori.apiserver.admission.evaluation_context import (
@@ -148,7 +148,7 @@ class MutatingWebhooks(_Webhooks):
         try:
             patched = await self._patched(inputs, inputs.object, answer.patch)
         except StatusError:
-            self._around.figures.refused(asked_of(hook, inputs, mutating=True), INTERNAL, 0)
+            self._around.figures.rejected(asked_of(hook, inputs, mutating=True), INTERNAL, 0)
             raise
         before = state_of(request.object)
         noted = {"configuration": hook.configuration, "webhook": hook.name, "patch": answer.patch}

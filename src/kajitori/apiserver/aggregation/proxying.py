@@ -36,13 +36,13 @@ class Proxy:
         """The client is authenticated and authorized already; the server behind authorizes it again."""
         service = self._objects.cached(API_SERVICE, self._name)
         if service is None or not condition_is(service, "Available"):
-            return _refusal("service unavailable")
+            return _rejection("service unavailable")
         try:
             address = self._address_of(service["spec"])
         except ServiceUnavailable:
-            return _refusal("service unavailable")
+            return _rejection("service unavailable")
         except ValueError as error:
-            return _refusal(f"the TLS settings of APIService {self._name} cannot be used: {error}", 500)
+            return _rejection(f"the TLS settings of APIService {self._name} cannot be used: {error}", 500)
         request = context.request
         path = request.raw_path.partition("?")[0] or quote(request.path, safe=_PATH_CHARACTERS)
         target = f"{path}?{request.query.text}" if request.query.text else path
@@ -52,13 +52,13 @@ class Proxy:
             try:
                 return await pass_through(context, address, target, headers)
             except StatusError as error:
-                return _refusal(error.message)
+                return _rejection(error.message)
         headers.pop("connection", None)
         headers.pop("upgrade", None)
         try:
             return await relay(address, request.method, target, headers, request.body, self._idle)
         except ServiceUnavailable as error:
-            return _refusal(str(error))
+            return _rejection(str(error))
 
     def _address_of(self, spec: Object) -> Address:
         """Raises ServiceUnavailable, ValueError for a bad caBundle."""
@@ -80,7 +80,7 @@ class Proxy:
         return response.status, {"content-type": response.content_type, **dict(response.headers)}, b"".join(pieces)
 
 
-def _refusal(text: str, status: int = 503) -> Response:
+def _rejection(text: str, status: int = 503) -> Response:
     """Answers in plain text, as upstream's proxy does."""
     headers = (("X-Content-Type-Options", "nosniff"),)
     return Response(status, f"{text}\n".encode(), "text/plain; charset=utf-8", headers)

@@ -15,7 +15,7 @@ from kajitori.apiserver.authn.service_accounts import NODE_NAME
 from kajitori.apiserver.authz.impersonation_modes import account_name
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Objects, User, Verdict, decided
-from kajitori.apiserver.requests.refusals import forbidden_message
+from kajitori.apiserver.requests.rejections import forbidden_message
 
 _GROUP, _CLAIMS = "resource.k8s.io", "resourceclaims"
 _LABEL = "resource.kubernetes.io/admin-access"
@@ -73,10 +73,10 @@ class ClaimHooks(_AdminAccess):
         if all((after.get(field) or None) == (before.get(field) or None) for field in ("allocation", "reservedFor")):
             return []
         asked = Attributes(context.user, context.verb, _GROUP, "v1", _CLAIMS, subresource="binding")
-        if not (refusal := await self._refusal([asked])):
+        if not (rejection := await self._rejection([asked])):
             return []
         what = "changing status.allocation or status.reservedFor requires"
-        why = f'{what} resource="{_CLAIMS}/binding", verb="{context.verb}" permission: {refusal}'
+        why = f'{what} resource="{_CLAIMS}/binding", verb="{context.verb}" permission: {rejection}'
         return [forbidden("status.allocation", why)]
 
     async def _devices(self, claim: Object, context: WriteContext, after: Object, before: Object) -> list[FieldError]:
@@ -90,12 +90,12 @@ class ClaimHooks(_AdminAccess):
         for driver in drivers:
             where = {"subresource": "driver", "namespace": namespace_of(claim), "name": driver}
             asked = [Attributes(context.user, verb, _GROUP, "v1", _CLAIMS, **where) for verb in verbs]
-            if refusal := await self._refusal(asked):
+            if rejection := await self._rejection(asked):
                 needs = f'resource="{_CLAIMS}/driver", verb="[{" ".join(verbs)}]" permission'
-                errors.append(forbidden("status.devices", f"changing status.devices requires {needs}: {refusal}"))
+                errors.append(forbidden("status.devices", f"changing status.devices requires {needs}: {rejection}"))
         return errors
 
-    async def _refusal(self, alternatives: Sequence[Attributes]) -> str:
+    async def _rejection(self, alternatives: Sequence[Attributes]) -> str:
         """The reason why none of the alternatives is allowed; "" if one is."""
         first = ""
         for asked in alternatives:

@@ -47,7 +47,7 @@ class RoleHooks(_EscalationHooks):
         if await self._may(user, "escalate", self._resource.plural, namespace, context.name):
             return
         owned = list(self._rules.rules_for(user, namespace))
-        refuse_uncovered(self._resource, role, user, owned, rules_of(role))
+        reject_uncovered(self._resource, role, user, owned, rules_of(role))
         aggregates = role.get("aggregationRule") or (old or {}).get("aggregationRule")
         if aggregates and uncovered(owned, (_FULL, _FULL_PATHS)):
             raise _forbidden(self._resource, role, "must have cluster-admin privileges to use the aggregationRule")
@@ -74,7 +74,7 @@ class BindingHooks(_EscalationHooks):
         if wanted is None:
             # upstream's error names the binding's resource, not the role's
             raise NotFound.of(_GROUP, self._resource.plural, role.get("name", ""))
-        refuse_uncovered(self._resource, binding, user, list(self._rules.rules_for(user, namespace)), wanted)
+        reject_uncovered(self._resource, binding, user, list(self._rules.rules_for(user, namespace)), wanted)
 
 
 _OF_GARBAGE = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
@@ -92,7 +92,7 @@ def _compared(obj: Object) -> Object:
     return {**{key: value for key, value in obj.items() if value}, "metadata": metadata}
 
 
-def refuse_uncovered(resource: Resource, obj: Object, user: User, owned: list[Rule], wanted: tuple[Rule, ...]) -> None:
+def reject_uncovered(resource: Resource, obj: Object, user: User, owned: list[Rule], wanted: tuple[Rule, ...]) -> None:
     """Raises Forbidden if `owned` does not cover all of `wanted`."""
     missing = uncovered(owned, wanted)
     if not missing:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from kajitori.api.errors import Forbidden
 from kajitori.apiserver.authn.service_accounts import NODE_NAME
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, Authorizer, User, Verdict, decided
-from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.rejections import forbidden
 
 _NODE, _ACCOUNT = "system:node:", "system:serviceaccount:"
 _KNOWN = "authentication.k8s.io"
@@ -25,7 +25,7 @@ _MANY = 4
 
 async def acting(wanted: User, asked: Attributes, authorizer: Authorizer) -> tuple[User, str]:
     """Returns the complete user, and the verb of the constrained mode that allowed it. Raises Forbidden."""
-    refused: Forbidden | None = None
+    rejected: Forbidden | None = None
     for mode, fits in _MODES:
         if not fits(wanted, asked.user):
             continue
@@ -35,11 +35,11 @@ async def acting(wanted: User, asked: Attributes, authorizer: Authorizer) -> tup
             await _allowed(authorizer, on)
             return await _user(wanted, Attributes(sender, verb, _KNOWN, "v1"), authorizer), verb
         except Forbidden as error:
-            refused = refused or error
+            rejected = rejected or error
     try:
         return await _user(wanted, Attributes(asked.user, "impersonate", version="v1"), authorizer), ""
     except Forbidden as error:
-        raise refused or error from None
+        raise rejected or error from None
 
 
 def _sender(mode: str, user: User) -> User:
@@ -100,7 +100,7 @@ async def _user(wanted: User, ask: Attributes, authorizer: Authorizer) -> User:
     groups = [replace(ask, resource="groups", name=group) for group in wanted.groups]
     extra = list(_about_extra(wanted.extra, replace(known, resource="userextras")))
     if constrained:
-        _refuse_what_is_never_allowed(wanted, ask)
+        _reject_what_is_never_allowed(wanted, ask)
     for questions, all_of_them in (
         (groups, replace(ask, resource="groups", name="*")),
         (extra, replace(known, resource="userextras", subresource="*", name="*")),
@@ -126,7 +126,7 @@ def _about_extra(extra: Mapping[str, tuple[str, ...]], ask: Attributes) -> Itera
             yield replace(ask, subresource=key, name=value)
 
 
-def _refuse_what_is_never_allowed(wanted: User, ask: Attributes) -> None:
+def _reject_what_is_never_allowed(wanted: User, ask: Attributes) -> None:
     groups, extra = replace(ask, resource="groups"), replace(ask, group=_KNOWN, resource="userextras")
     if "" in wanted.groups:
         raise forbidden(groups, "impersonating the empty string group is not allowed")

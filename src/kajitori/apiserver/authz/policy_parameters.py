@@ -47,11 +47,11 @@ class _Reading(RestHooks):
     async def _check(self, obj: Object, user: User) -> None:
         if not obj["spec"].get(self.field) or SUPERUSERS in user.groups:
             return
-        if why := await self._refusal(obj["spec"], user):
+        if why := await self._rejection(obj["spec"], user):
             errors = [forbidden(f"spec.{self.field}", why)]
             raise Invalid.of(self._resource.group, self._resource.kind, name_of(obj), errors)
 
-    async def _refusal(self, spec: Object, user: User) -> str:
+    async def _rejection(self, spec: Object, user: User) -> str:
         """The reason why the user may not refer to these parameters; "" if it is allowed."""
         raise NotImplementedError
 
@@ -69,7 +69,7 @@ class _Reading(RestHooks):
 class PolicyHooks(_Reading):
     field = "paramKind"
 
-    async def _refusal(self, spec: Object, user: User) -> str:
+    async def _rejection(self, spec: Object, user: User) -> str:
         kind = spec["paramKind"]
         if await self._may(user, "get", kind, "*", "*"):
             return ""
@@ -88,7 +88,7 @@ class PolicyBindingHooks(_Reading):
         self._objects = objects
         self._policy = policy
 
-    async def _refusal(self, spec: Object, user: User) -> str:
+    async def _rejection(self, spec: Object, user: User) -> str:
         reference, named = spec["paramRef"], spec.get("policyName", "")
         verb = "get" if reference.get("name") else "list"
         try:

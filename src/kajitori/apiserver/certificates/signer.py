@@ -83,7 +83,7 @@ Authorities = Mapping[str, Callable[[], Pair]]
 """The CA that signs for each signer. It is read again for each certificate, as its files may be renewed."""
 
 
-class Refused(Exception):
+class Rejected(Exception):
     """The signer does not sign such a request; the message says why."""
 
 
@@ -177,7 +177,7 @@ class CertificateSigner:
         parsed = _parsed(spec)
         try:
             check_request(parsed, spec)
-        except Refused as error:
+        except Rejected as error:
             conditions = status["conditions"] = list(status.get("conditions") or ())
             failed = {"type": "Failed", "status": "True", "reason": "SignerValidationFailure", "message": str(error)}
             set_condition(conditions, failed, timestamp(now_s))
@@ -196,7 +196,7 @@ class CertificateSigner:
         parsed = _parsed(spec)
         try:
             check_request(parsed, spec)
-        except Refused:
+        except Rejected:
             return ""
         user = _requester(spec)
         itself = _common_name(parsed) == user.name
@@ -252,23 +252,23 @@ def check_request(parsed: x509.CertificateSigningRequest, spec: Object) -> None:
     if signer == CLIENT:
         for usage in spec.get("usages") or ():
             if usage not in required | permitted:
-                raise Refused(f"invalid usage for client certificate: {usage}")
+                raise Rejected(f"invalid usage for client certificate: {usage}")
         if not required <= usages:
-            raise Refused("missing required usage for client certificate: client auth")
+            raise Rejected("missing required usage for client certificate: client auth")
         return
     organizations = [str(a.value) for a in parsed.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
     if organizations != [_NODES]:
-        raise Refused("subject organization is not system:nodes")
+        raise Rejected("subject organization is not system:nodes")
     kinds = {type(name) for name in names_of(parsed)}
     if signer == KUBELET_SERVING and not kinds & {x509.DNSName, x509.IPAddress}:
-        raise Refused("DNS or IP subjectAltName is required")
+        raise Rejected("DNS or IP subjectAltName is required")
     for kind, title in _NAME_KINDS.items():
         if kind in kinds and (signer == KUBELET_CLIENT or kind not in (x509.DNSName, x509.IPAddress)):
-            raise Refused(f"{title} subjectAltNames are not allowed")
+            raise Rejected(f"{title} subjectAltNames are not allowed")
     if not required <= usages <= required | permitted:
-        raise Refused(f"usages did not match [{' '.join(sorted(required | permitted))}]")
+        raise Rejected(f"usages did not match [{' '.join(sorted(required | permitted))}]")
     if not _common_name(parsed).startswith(_NODE):
-        raise Refused("subject common name does not begin with system:node:")
+        raise Rejected("subject common name does not begin with system:node:")
 
 
 def _common_name(parsed: x509.CertificateSigningRequest) -> str:

@@ -69,7 +69,7 @@ class CustomResourceDefinitions(RestHooks):
         self._shown: Shown = Memory()
         self._served: dict[str, tuple[tuple[object, ...], Kinds]] = {}
         self._leaving: dict[str, Callable[[], None]] = {}
-        self._refused: set[str] = set()
+        self._rejected: set[str] = set()
         self._work = asyncio.Event()
         self._fallbacks = {name_of(each): each for each in fallbacks}
         for name in self._fallbacks:
@@ -111,7 +111,7 @@ class CustomResourceDefinitions(RestHooks):
             try:
                 for name in list(self._leaving):
                     await self._clean_up(name)
-                for name in list(self._refused):
+                for name in list(self._rejected):
                     await self._reconsider(name)
             except StatusError as error:
                 log.warning("cannot sync CRDs: %s; retrying", error)
@@ -121,24 +121,24 @@ class CustomResourceDefinitions(RestHooks):
     def _accept(self, definition: Object) -> None:
         """Decides which names are accepted, and writes the conditions."""
         definition["status"] = status_of(definition, self._objects.cached_list(CRD), self._now())
-        if (refused := condition_of(definition, "NamesAccepted")) is not None and refused["status"] != "True":
-            log.info("CustomResourceDefinition %s: %s", name_of(definition), refused["message"])
+        if (rejected := condition_of(definition, "NamesAccepted")) is not None and rejected["status"] != "True":
+            log.info("CustomResourceDefinition %s: %s", name_of(definition), rejected["message"])
 
     def _changed(self, event: str, definition: Object) -> None:
         name = name_of(definition)
         if event == "DELETED":
             self._withdraw(name)
             self._fall_back(name)
-            self._refused.discard(name)
+            self._rejected.discard(name)
             if unsubscribe := self._leaving.pop(name, None):
                 unsubscribe()
-            if self._refused:
+            if self._rejected:
                 self._work.set()
             return
         if condition_is(definition, "NamesAccepted"):
-            self._refused.discard(name)
+            self._rejected.discard(name)
         else:
-            self._refused.add(name)
+            self._rejected.add(name)
         self._serve(definition)
         if is_deleting(definition) and name not in self._leaving:
             resource = self._stored_kind(definition)
@@ -156,7 +156,7 @@ class CustomResourceDefinitions(RestHooks):
         if served is not None:
             _, spec, *_ = served[0]
             self._withdraw(name, ends=spec != definition["spec"])
-            if self._refused:
+            if self._rejected:
                 self._work.set()  # names may have become free
         if established:
             self._register(definition, state)

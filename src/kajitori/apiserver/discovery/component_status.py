@@ -10,7 +10,7 @@ from kajitori.api.kinds.core import COMPONENT_STATUS
 from kajitori.api.meta import Object
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.requests.negotiation import Form, accepted, encode_document
-from kajitori.apiserver.requests.refusals import method_not_allowed
+from kajitori.apiserver.requests.rejections import method_not_allowed
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.table import table_of

@@ -12,7 +12,7 @@ from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.aggregation.priorities import Priority, default_priority
 from kajitori.apiserver.requests.negotiation import Accepted, Form, accepted_of_discovery, encode_document
-from kajitori.apiserver.requests.refusals import method_not_allowed
+from kajitori.apiserver.requests.rejections import method_not_allowed
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.kit.cache import BoundedCache

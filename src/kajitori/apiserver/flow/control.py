@@ -45,7 +45,7 @@ _REMEMBERED_MAX = 4096
 """Most remembered flows: requests of one user and kind share an entry. When this is reached, all are forgotten and
 looked up again."""
 _PATH_MAX = 256
-_REFUSAL = "Too many requests, please try again later."
+_REJECTION = "Too many requests, please try again later."
 Future = asyncio.Future[None]
 
 
@@ -172,20 +172,20 @@ class FlowControl:
         owner: Future = asyncio.get_running_loop().create_future()
         waiting = QueuedRequest(flow.identity, width, self._clock.monotonic(), owner)
         hand = deal(flow.identity, level.shape) if level.shape is not None else ()
-        if reason := level.refuses(waiting, hand):
-            raise self._refuse(flow, reason)
+        if reason := level.rejects(waiting, hand):
+            raise self._reject(flow, reason)
         counters.enqueued(width, level.queues.length(waiting.queue))
         self._publish(level)
         timer = self._clock.call_later(WAIT_S_MAX, lambda: _give_up(owner))
         try:
             await owner
         except TimeoutError:
-            raise self._refuse(flow, "time-out") from None
+            raise self._reject(flow, "time-out") from None
         except asyncio.CancelledError:
             if owner.done() and not owner.cancelled() and owner.exception() is None:
                 self._release(flow.level, width)  # the seat was assigned at the moment of the cancellation
             else:
-                counters.refused("cancelled")
+                counters.count_rejection("cancelled")
             raise
         finally:
             timer.cancel()
@@ -246,10 +246,10 @@ class FlowControl:
         for level in levels:
             self._dispatch(level)
 
-    def _refuse(self, flow: Flow, reason: str) -> TooManyRequests:
-        flow.counters.refused(reason)
+    def _reject(self, flow: Flow, reason: str) -> TooManyRequests:
+        flow.counters.count_rejection(reason)
         retry = self._retry.setdefault(flow.level.name, RetryAfter())
-        return TooManyRequests(_REFUSAL, retry.refused(self._clock.monotonic()))
+        return TooManyRequests(_REJECTION, retry.rejected(self._clock.monotonic()))
 
     # Lending and borrowing
 

@@ -46,5 +46,5 @@ class SchemaCounters:
         self.waited[seated][bisect_left(WAIT_BUCKETS_S, waited_s)] += 1
         self.waited_sum_s[seated] += waited_s
 
-    def refused(self, reason: str) -> None:
+    def count_rejection(self, reason: str) -> None:
         self.rejected[reason] = self.rejected.get(reason, 0) + 1

@@ -82,7 +82,7 @@ class Level:
     def current(self) -> Current:
         return Current(self.seats.nominal if self.exempt else self.limit, self.peak, self.smoothed, self.target)
 
-    def refuses(self, waiting: QueuedRequest, hand: tuple[int, ...]) -> str:
+    def rejects(self, waiting: QueuedRequest, hand: tuple[int, ...]) -> str:
         """Queues the request. If that is not possible, returns why, in upstream's word; "" if it was queued."""
         if self.shape is None:
             return "concurrency-limit"

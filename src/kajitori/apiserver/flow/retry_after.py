@@ -11,21 +11,21 @@ class RetryAfter:
 
     def __init__(self) -> None:
         self.seconds = 1
-        self._refused: deque[tuple[int, int]] = deque(maxlen=RETRY_AFTER_S_MAX)
+        self._rejected: deque[tuple[int, int]] = deque(maxlen=RETRY_AFTER_S_MAX)
         self._doubled_s = 0
 
-    def refused(self, now_s: float) -> int:
+    def rejected(self, now_s: float) -> int:
         """Counts a rejection; returns how many seconds its client should wait."""
         second = int(now_s)
-        if self._refused and self._refused[-1][0] == second:
-            self._refused[-1] = (second, self._refused[-1][1] + 1)
+        if self._rejected and self._rejected[-1][0] == second:
+            self._rejected[-1] = (second, self._rejected[-1][1] + 1)
         else:
             self._reconsider(second)
-            self._refused.append((second, 1))
+            self._rejected.append((second, 1))
         return self.seconds
 
     def _reconsider(self, second: int) -> None:
-        recent = sum(count for at, count in self._refused if second - at <= self.seconds)
+        recent = sum(count for at, count in self._rejected if second - at <= self.seconds)
         if recent >= 3 * self.seconds and second - self._doubled_s >= self.seconds:
             self.seconds = min(2 * self.seconds, RETRY_AFTER_S_MAX)
             self._doubled_s = second

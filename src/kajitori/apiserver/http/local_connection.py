@@ -52,7 +52,7 @@ class LocalConnection(HttpConnection):
                 raise ValueError("its address is not one of this machine")
             self._chain = _chain_of(greeting, self._authorities())
         except (ValueError, TypeError, UnsupportedAlgorithm, x509.InvalidVersion) as error:
-            self._refuse(400, f"the greeting is not accepted ({error}): connect over TLS")
+            self._reject(400, f"the greeting is not accepted ({error}): connect over TLS")
             return
         self._address = greeting.address
         self._identify(self._chain[0])

@@ -134,7 +134,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             self._leftover.append(data)
             self._throttle()
             return
-        if self._refused or self.lost:
+        if self._rejected or self.lost:
             return
         between = self._incoming is None and self._current is None and not self._ready
         if between and (again := self._heads.match(data, self._server.limits.body_bytes_max)) is not None:
@@ -147,9 +147,9 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             if rest:
                 self._leftover.append(rest)
         except httptools.HttpParserError as error:
-            if not self._refused:
-                self._refuse(400, f"malformed HTTP: {error}")
-        if self._incoming is not None and not self._refused:
+            if not self._rejected:
+                self._reject(400, f"malformed HTTP: {error}")
+        if self._incoming is not None and not self._rejected:
             limits, body = self._server.limits, self._incoming.method != ""
             self._count_arrived(self._incoming, len(data), body)
             self._arm(limits.body_timeout_s if body else limits.header_timeout_s, keep_sooner=True)
@@ -199,7 +199,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
     def _evict(self) -> None:
         """Rejects an unfinished request. A response that has begun can only be broken off."""
         if self._idle and self._incoming is not None:
-            self._refuse(429, EXHAUSTED, reason="TooManyRequests")
+            self._reject(429, EXHAUSTED, reason="TooManyRequests")
             self._count_memory()
         else:
             self.lost, self.writable = True, False
@@ -219,20 +219,20 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if self._idle:
             self._out.write(encoding.CONTINUE)
 
-    def _refuse(self, status: int, message: str, reason: str = "BadRequest") -> None:
+    def _reject(self, status: int, message: str, reason: str = "BadRequest") -> None:
         """Answers a request that cannot be served as HTTP, after those that are being served, and closes the
         connection."""
-        if self._refused:
+        if self._rejected:
             return
-        self._refused = True
+        self._rejected = True
         self._incoming = None
         self._arrived.clear()
-        self._refusal = encoding.failure(status, reason, message)
+        self._rejection = encoding.failure(status, reason, message)
         if self._idle:
-            self._write_refusal()
+            self._write_rejection()
 
-    def _write_refusal(self) -> None:
-        self._write_whole(self._refusal, close=True, bodiless=False)
+    def _write_rejection(self) -> None:
+        self._write_whole(self._rejection, close=True, bodiless=False)
         self._out.close()
 
     # Limits
@@ -265,7 +265,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if left_s > 0:
             self._timer = self._server.clock.call_later(left_s, self._expired)
         elif self._incoming is not None:
-            self._refuse(408, "timed out reading the request", reason="Timeout")
+            self._reject(408, "timed out reading the request", reason="Timeout")
         else:
             self._transport.close()
 
@@ -411,8 +411,8 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             self._out.close()
         elif self._ready:
             self._loop.call_soon(self._begin_ready)  # not by recursion, whose depth a pipelining client would decide
-        elif self._refused:
-            self._write_refusal()
+        elif self._rejected:
+            self._write_rejection()
         elif self._upgrading:
             self._loop.call_soon(self._upgrade_declined)  # the next request must not begin in this one's task
         elif self._incoming is None:

@@ -27,7 +27,7 @@ class RequestReader:
         self._parser = httptools.HttpRequestParser(self)
         self._incoming: Incoming | None = None
         self._arrived: list[Incoming] = []
-        self._refused = False
+        self._rejected = False
 
     def _take(self, incoming: Incoming, upgrade: bool) -> None:
         """Called with each whole request."""
@@ -37,7 +37,7 @@ class RequestReader:
         """Called when a client waits for leave to send its body."""
         raise NotImplementedError
 
-    def _refuse(self, status: int, message: str, reason: str = "BadRequest") -> None:
+    def _reject(self, status: int, message: str, reason: str = "BadRequest") -> None:
         """Called when a request cannot be served as HTTP."""
         raise NotImplementedError
 
@@ -70,7 +70,7 @@ class RequestReader:
         incoming.version = self._parser.get_http_version()
         incoming.keep_alive = self._parser.should_keep_alive()
         if _declared_length(incoming) > self._rules.limits.body_bytes_max:
-            self._refuse_body()
+            self._reject_body()
         elif incoming.headers.get("expect", "").lower() == "100-continue":
             self._ask_for_body()
 
@@ -79,20 +79,20 @@ class RequestReader:
         assert incoming is not None
         incoming.body_bytes += len(data)
         if incoming.body_bytes > self._rules.limits.body_bytes_max:
-            self._refuse_body()
-        elif not self._refused:
+            self._reject_body()
+        elif not self._rejected:
             incoming.body.append(data)
 
     def on_message_complete(self) -> None:
         incoming, self._incoming = self._incoming, None
         assert incoming is not None
-        if self._refused:
+        if self._rejected:
             return
         self._arrived.append(incoming)
         upgrade = self._parser.should_upgrade()
         if upgrade and ("transfer-encoding" in incoming.headers or _declared_length(incoming)):
             # llhttp leaves the body to the new protocol, so it would be read as the next request.
-            self._refuse(400, "an upgrade request must not have a body")
+            self._reject(400, "an upgrade request must not have a body")
         else:
             self._take(incoming, upgrade)
 
@@ -101,7 +101,7 @@ class RequestReader:
     def _count_header(self, incoming: Incoming, size: int) -> None:
         incoming.header_bytes += size + 4
         if incoming.header_bytes > self._rules.limits.header_bytes_max:
-            self._refuse_header()
+            self._reject_header()
 
     def _count_arrived(self, incoming: Incoming, size: int, body: bool) -> None:
         """Rejects a header or trailer that never ends, or a body with too much framing. In chunks of one byte, a body
@@ -110,16 +110,16 @@ class RequestReader:
         incoming.arrived_bytes = incoming.arrived_bytes + size if incoming.arrived_bytes >= 0 else 0
         if body:
             if incoming.arrived_bytes > limits.header_bytes_max + 8 * limits.body_bytes_max:
-                self._refuse_body()
+                self._reject_body()
         elif incoming.arrived_bytes > limits.header_bytes_max:
-            self._refuse_header()
+            self._reject_header()
 
-    def _refuse_header(self) -> None:
-        self._refuse(431, f"the header exceeds {self._rules.limits.header_bytes_max} bytes")
+    def _reject_header(self) -> None:
+        self._reject(431, f"the header exceeds {self._rules.limits.header_bytes_max} bytes")
 
-    def _refuse_body(self) -> None:
+    def _reject_body(self) -> None:
         limit = self._rules.limits.body_bytes_max
-        self._refuse(413, f"Request entity too large: limit is {limit}", reason="RequestEntityTooLarge")
+        self._reject(413, f"Request entity too large: limit is {limit}", reason="RequestEntityTooLarge")
 
 
 def _declared_length(incoming: Incoming) -> int:

@@ -9,7 +9,7 @@ from kajitori.apiserver.authz.impersonation import impersonated
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.journal.blocks import Lane, Scope
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict, decided
-from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.rejections import forbidden
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.store.documents import key_in_store

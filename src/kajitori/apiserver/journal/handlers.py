@@ -14,7 +14,7 @@ from kajitori.apiserver.journal.blocks import Scope, kind_of
 from kajitori.apiserver.journal.reader import Detail, JournalReader, Window
 from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.requests.query import Query
-from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
+from kajitori.apiserver.requests.rejections import method_not_allowed, no_such_resource
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.backend import Backend

@@ -60,7 +60,7 @@ class Metrics(Figures):
             "verb group version resource subresource scope",
         )
         self._requested_deprecated: dict[tuple[str, str, str, str], None] = {}
-        self._refused: dict[str, int] = {}
+        self._rejected: dict[str, int] = {}
         self._who_s, self._whether_s = ([0] * (len(ACCESS_BUCKETS_S) + 1) for _ in range(2))
         self._who_sum_s = self._whether_sum_s = 0.0
         self._series: dict[_Key, _Series] = {}
@@ -124,9 +124,9 @@ class Metrics(Figures):
         self._whether_s[bisect_left(ACCESS_BUCKETS_S, duration_s)] += 1
         self._whether_sum_s += duration_s
 
-    def refused(self, verdict: str) -> None:
+    def rejected(self, verdict: str) -> None:
         """Counts a request that authorization rejected: "denied" or "no-opinion"."""
-        self._refused[verdict] = self._refused.get(verdict, 0) + 1
+        self._rejected[verdict] = self._rejected.get(verdict, 0) + 1
 
     def _attempts(self) -> list[tuple[Labels, float]]:
         """Only failed authentication answers 401, so those responses are the failures."""
@@ -141,7 +141,7 @@ class Metrics(Figures):
         """The numbers of authenticated requests, and of authorized ones among them."""
         codes = [series.codes for series in self._by_labels.values()]
         known = sum(sum(found.values()) - found.get(401, 0) for found in codes)
-        return known, max(known - sum(self._refused.values()), 0)
+        return known, max(known - sum(self._rejected.values()), 0)
 
     def _access(self, total: int, asked: list[int], sum_s: float) -> Distribution:
         """Adds the responses from memory to the first bucket: they are much faster than its bound, and are counted but
@@ -154,7 +154,7 @@ class Metrics(Figures):
             "Requests by the result of their authorization.",
             lambda: (
                 [({"result": "allowed"}, self._known_and_allowed()[1])]
-                + [({"result": verdict}, count) for verdict, count in self._refused.items()]
+                + [({"result": verdict}, count) for verdict, count in self._rejected.items()]
             ),
         )
         self.register(self._aborted.family)

@@ -126,7 +126,7 @@ def spend(budget: Object, pod: str, now: str) -> Object:
     status = budget.get("status") or {}
     name = name_of(budget)
     if status.get("observedGeneration", 0) < budget["metadata"].get("generation", 0):
-        raise _refused(f"The disruption budget {name} is still being processed by the server.", _PROCESSING_RETRY_S)
+        raise _rejected(f"The disruption budget {name} is still being processed by the server.", _PROCESSING_RETRY_S)
     allowed, disrupted = status.get("disruptionsAllowed", 0), status.get("disruptedPods") or {}
     if allowed < 0:
         raise _forbidden(name, "pdb disruptions allowed is negative")
@@ -134,7 +134,7 @@ def spend(budget: Object, pod: str, now: str) -> Object:
         raise _forbidden(name, "DisruptedPods map too big - too many evictions not confirmed by PDB controller")
     if allowed == 0:
         needs, has = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
-        raise _refused(f"The disruption budget {name} needs {needs} healthy pods and has {has} currently", 0)
+        raise _rejected(f"The disruption budget {name} needs {needs} healthy pods and has {has} currently", 0)
     after = {**status, "disruptionsAllowed": allowed - 1, "disruptedPods": {**disrupted, pod: now}}
     if allowed == 1:
         after["conditions"] = [dict(condition) for condition in status.get("conditions") or ()]
@@ -149,7 +149,7 @@ def spend(budget: Object, pod: str, now: str) -> Object:
     return {**budget, "status": after}
 
 
-def _refused(cause: str, retry_after_s: int) -> TooManyRequests:
+def _rejected(cause: str, retry_after_s: int) -> TooManyRequests:
     error = TooManyRequests(_VIOLATES, retry_after_s, {"causes": [{"reason": "DisruptionBudget", "message": cause}]})
     if not retry_after_s and error.details:
         del error.details["retryAfterSeconds"]

@@ -15,7 +15,7 @@ from kajitori.api.validation.pods import validate_new_pod
 from kajitori.apiserver.offload import Offloader
 from kajitori.apiserver.pods.scheduler_relay import SchedulerRelay
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Objects, User, Verdict, decided
-from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.rejections import forbidden
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import only

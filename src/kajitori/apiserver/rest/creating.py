@@ -198,10 +198,10 @@ def check(resource: Resource, obj: Object, context: RequestContext | None = None
 
 def _taken(resource: Resource, name: str, record: Record | None) -> AlreadyExists:
     """The rejection of a name that belongs to `record` already."""
-    refusal = AlreadyExists.of(resource.group, resource.plural, name)
+    rejection = AlreadyExists.of(resource.group, resource.plural, name)
     if record is not None and orjson.loads(record.value)["metadata"].get("deletionTimestamp"):
-        return AlreadyExists(f"object is being deleted: {refusal.message}", refusal.details)
-    return refusal
+        return AlreadyExists(f"object is being deleted: {rejection.message}", rejection.details)
+    return rejection
 
 
 async def store_generated(backend: Backend, resource: Resource, obj: Object, write: WriteContext) -> bytes:

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from kajitori.api.errors import BadRequest, Invalid, StatusError
 from kajitori.api.field_errors import FieldError, as_sent, invalid
 from kajitori.api.meta import Object
-from kajitori.api.patch.refusals import not_registered
+from kajitori.api.patch.rejections import not_registered
 from kajitori.api.registry import BUILTIN
 from kajitori.api.resource import Resource
 from kajitori.api.schema import conform, duplicate_fields, strict_error, strict_messages

@@ -220,21 +220,21 @@ async def delete_collection(
     assert resource is not None
     room = asyncio.Semaphore(PARALLEL_DELETES)
     _warn_of_orphans(resource, context, options)
-    refused = False
+    rejected = False
 
     async def one(body: bytes) -> None:
-        nonlocal refused
+        nonlocal rejected
         metadata = in_version(resource, orjson.loads(body))["metadata"]
         attributes = _renamed(context, metadata["name"], metadata.get("namespace", ""))
         async with room:
-            if refused:
+            if rejected:
                 return
             try:
                 await delete(backend, attributes, options)
             except NotFound:
                 pass
             except BaseException:
-                refused = True
+                rejected = True
                 raise
 
     for outcome in await asyncio.gather(*(one(body) for body in bodies), return_exceptions=True):

@@ -6,7 +6,7 @@ from typing import Any
 from kajitori.api.errors import BadRequest, Invalid
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.meta import Object
-from kajitori.api.patch.refusals import not_registered
+from kajitori.api.patch.rejections import not_registered
 from kajitori.api.schema import Undecodable, conform_definition
 from kajitori.apiserver.requests.negotiation import decode_body
 from kajitori.apiserver.requests.query import Query

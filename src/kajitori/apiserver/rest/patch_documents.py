@@ -5,7 +5,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.errors import BadRequest, UnsupportedMediaType
-from kajitori.api.patch.refusals import unsupported_media_type
+from kajitori.api.patch.rejections import unsupported_media_type
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.negotiation import YAML_APPLY, Malformed, decode_body, within_limits
 from kajitori.apiserver.requests.types import RequestContext

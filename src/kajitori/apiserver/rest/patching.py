@@ -7,7 +7,8 @@ import orjson
 from kajitori.api.errors import BadRequest, Conflict, InternalError, Invalid, StatusError
 from kajitori.api.field_errors import invalid
 from kajitori.api.meta import Object
-from kajitori.api.patch import apply, json_patch, merge, refusals, strategic
+from kajitori.api.patch import apply, json_patch, merge, strategic
+from kajitori.api.patch import rejections as rejections
 from kajitori.api.patch.configuration import check_configuration
 from kajitori.api.resource import Resource
 from kajitori.api.schema import patch_messages
@@ -154,16 +155,16 @@ def result_of_patch(
         if resource.schema is not None:
             check_name(wanted["metadata"], context)
             raise _another_type(resource, kind, api_version, context.name)
-        raise refusals.bad_result(wanted, refusals.not_registered(kind, api_version))
+        raise rejections.bad_result(wanted, rejections.not_registered(kind, api_version))
     try:
         check_kind(resource, wanted)
         conform_object(resource, wanted, options.field_validation, context.warnings, Repeated(of_patch=told), current)
     except Undecodable as error:
         if media == STRATEGIC_PATCH:
-            raise refusals.bad_strategic_result(document, error.conversion) from None
+            raise rejections.bad_strategic_result(document, error.conversion) from None
         # conforming has removed unknown fields from `wanted`, and from the parts that it shares with `document`
         whole = _apply(resource, media, current, decode_patch(media, context.body))
-        raise refusals.bad_result(whole, error.why, ordered=resource.schema is not None) from None
+        raise rejections.bad_result(whole, error.why, ordered=resource.schema is not None) from None
     check_path(resource, wanted["metadata"], context)
     return wanted
 
@@ -173,10 +174,10 @@ def _check_type_is_said(wanted: Object) -> None:
     for field in ("apiVersion", "kind"):
         if (value := wanted.get(field)) is not None and not isinstance(value, str):
             why = f"json: cannot unmarshal {literal(value)} into Go struct field .{field} of type string"
-            raise refusals.bad_result(wanted, f"couldn't get version/kind; json parse error: {why}", ordered=True)
+            raise rejections.bad_result(wanted, f"couldn't get version/kind; json parse error: {why}", ordered=True)
     if wanted.get("kind") in (None, ""):
         shown = orjson.dumps(wanted, option=orjson.OPT_SORT_KEYS).decode()
-        raise refusals.bad_result(wanted, f"Object 'Kind' is missing in '{shown}'", ordered=True)
+        raise rejections.bad_result(wanted, f"Object 'Kind' is missing in '{shown}'", ordered=True)
     if wanted.get("apiVersion") in (None, ""):
         raise InternalError.of("Object 'apiVersion' is missing in 'object has no apiVersion field'")
 

@@ -69,8 +69,8 @@ class ExpiredToken(Expired):
         return {**super().status(), "metadata": {"continue": self._token}}
 
 
-_REFUSAL = "field label not supported: {}"
-_REFUSAL_BY_NAME = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
+_REJECTION = "field label not supported: {}"
+_REJECTION_BY_NAME = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
 """The rejection by built-in kinds without selectable fields of their own."""
 
 
@@ -141,7 +141,7 @@ def selection_of(resource: Resource, context: RequestContext, options: ListOptio
         plain = not custom and known == {"metadata.name"}
         if resource.namespaced or plain:
             known |= {"metadata.namespace"}
-        fields.check(known, resource.selector_refusal or (_REFUSAL_BY_NAME if plain else _REFUSAL))
+        fields.check(known, resource.selector_refusal or (_REJECTION_BY_NAME if plain else _REJECTION))
         fields = fields.renamed(own)
     namespace = (context.namespace or fields.required("metadata.namespace") or "") if resource.namespaced else ""
     name = context.name if context.attributes.verb == "watch" else ""

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from kajitori.apiserver.requests.interfaces import Verdict, decided
-from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.rejections import forbidden
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.backend import Backend
 

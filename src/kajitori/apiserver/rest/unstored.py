@@ -9,7 +9,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.negotiation import accepted_as_object, encode_document
-from kajitori.apiserver.requests.refusals import method_not_allowed
+from kajitori.apiserver.requests.rejections import method_not_allowed
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.audit_body import record_audit_body

@@ -41,8 +41,8 @@ class IdentityReviews:
                 spec["token"], tuple(spec.get("audiences") or ())
             )
             status = {"authenticated": True, "user": user_info(user), "audiences": list(audiences)}
-        except InvalidToken as refused:
-            status = {"user": {}, "error": f"[{_INVALID}, {refused.why}]"}
+        except InvalidToken as rejected:
+            status = {"user": {}, "error": f"[{_INVALID}, {rejected.why}]"}
         except Unauthorized:
             status = {"user": {}, "error": _INVALID}
         return answer(context, {**review, "status": status}, 201)

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 import orjson
 
 from kajitori.apiserver.authn.keyring import Keyring
-from kajitori.apiserver.requests.refusals import no_such_resource
+from kajitori.apiserver.requests.rejections import no_such_resource
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, RequestContext
 from kajitori.apiserver.rest.unstored import only

@@ -32,19 +32,19 @@ class NodeTokens:
         reference = spec.get("boundObjectRef") or {}
         name, uid = reference.get("name"), reference.get("uid")
         if (reference.get("apiVersion"), reference.get("kind")) != ("v1", "Pod") or not name:
-            raise _refusal(context, "node requested token not bound to a pod")
+            raise _rejection(context, "node requested token not bound to a pod")
         if not uid:
-            raise _refusal(context, "node requested token with a pod binding without a uid")
+            raise _rejection(context, "node requested token with a pod binding without a uid")
         pod = await self._objects.get(core.POD, name, context.namespace)
         if uid != uid_of(pod):
-            raise _refusal(context, ANOTHER_UID.format(uid))
+            raise _rejection(context, ANOTHER_UID.format(uid))
         if pod["spec"].get("nodeName") != node:
-            raise _refusal(context, "node requested token bound to a pod scheduled on a different node")
+            raise _rejection(context, "node requested token bound to a pod scheduled on a different node")
         await self._check_audience(context, spec.get("audiences") or [""], pod)
 
     async def _check_audience(self, context: RequestContext, audiences: list[str], pod: Object) -> None:
         if len(audiences) > 1:
-            raise _refusal(context, "node may only request 0 or 1 audiences")
+            raise _rejection(context, "node may only request 0 or 1 audiences")
         (audience,) = audiences
         if audience in self._audiences_of(pod):
             return
@@ -53,7 +53,7 @@ class NodeTokens:
         if audience and (await decided(self._authorizer, asked))[0] is Verdict.ALLOW:
             return
         why = f"{context.user.name} is not authorized to request tokens for this audience"
-        raise _refusal(context, f'audience "{audience}" not found in pod spec volume, {why}')
+        raise _rejection(context, f'audience "{audience}" not found in pod spec volume, {why}')
 
     def _audiences_of(self, pod: Object) -> Iterator[str]:
         """The audiences that the pod's volumes name: those of projected tokens, and those for which CSI drivers request
@@ -81,6 +81,6 @@ class NodeTokens:
         return str(((bound or {"spec": {}})["spec"].get("csi") or {}).get("driver", ""))
 
 
-def _refusal(context: RequestContext, why: str) -> Forbidden:
+def _rejection(context: RequestContext, why: str) -> Forbidden:
     details = {"name": context.name, "kind": core.SERVICE_ACCOUNT.plural}
     return Forbidden(f'serviceaccounts "{context.name}" is forbidden: {why}', details)

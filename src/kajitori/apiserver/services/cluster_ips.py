@@ -86,7 +86,7 @@ class ClusterIps:
     def _take(self, service: Object, asked: list[str], index: int, dry_run: bool) -> None:
         wanted = asked[index]
 
-        def refused(why: str) -> Invalid:
+        def rejected(why: str) -> Invalid:
             return _invalid(service, [invalid("spec.clusterIPs", asked, f"failed to allocate IP {wanted}: {why}")])
 
         try:
@@ -98,15 +98,15 @@ class ClusterIps:
         if pool is None or int(address) not in pool:
             networks = self._networks(address.version)
             if not dry_run or not networks:
-                raise refused("the provided network does not match the current range")
+                raise rejected("the provided network does not match the current range")
             valid = f"The range of valid IPs is {networks[0]}"
-            raise refused(f"the provided IP ({wanted}) is not in the valid range. {valid}")
+            raise rejected(f"the provided IP ({wanted}) is not in the valid range. {valid}")
         if dry_run:
             return  # as upstream, which looks for the address's owner only when it claims the address
         try:
             pool.take(int(address), uid_of(service))
         except AlreadyAllocated:
-            raise refused("provided IP is already allocated") from None
+            raise rejected("provided IP is already allocated") from None
 
     def commit(self, owner: str, addresses: Collection[Address]) -> None:
         """Records that the stored Service with this UID holds exactly these addresses."""

@@ -44,14 +44,14 @@ async def translate(context: RequestContext, address: Address, target: str, prot
     except (StatusError, OSError, EOFError, Disconnected) as error:
         if isinstance(wire, RemoteCommand):
             why = dial_words(address, error.__cause__ or error)
-            return await _refuse(
+            return await _reject(
                 context, agreed, wire, f'error sending request: Post "https://{address}{target}": {why}'
             )
         raise error if isinstance(error, StatusError) else not_dialled(address, error) from error
     if isinstance(answer, Response):
         if isinstance(wire, RemoteCommand):
             said = answer.body.decode(errors="replace").strip()
-            return await _refuse(context, agreed, wire, f"unable to upgrade connection: {said}")
+            return await _reject(context, agreed, wire, f"unable to upgrade connection: {said}")
         return answer
     backend, _ = answer
     try:
@@ -65,9 +65,9 @@ async def translate(context: RequestContext, address: Address, target: str, prot
     return CONNECTION_TAKEN
 
 
-async def _refuse(context: RequestContext, agreed: bytes, wire: RemoteCommand, why: str) -> Response:
+async def _reject(context: RequestContext, agreed: bytes, wire: RemoteCommand, why: str) -> Response:
     _, writer = await context.take_connection()
-    wire.refuse(why)
+    wire.reject(why)
     writer.write(agreed + bytes(wire.to_client))
     with contextlib.suppress(OSError):
         await writer.drain()

@@ -13,7 +13,7 @@ from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.apiserver.requests.interfaces import Authorizer, Objects, Verdict, decided
 from kajitori.apiserver.requests.query import Query
-from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.rejections import forbidden
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import only
@@ -41,8 +41,8 @@ _LOG_OPTIONS = (
 )
 # The API's word for a stream -> the kubelet's.
 _STREAMS = {"stdin": "input", "stdout": "output", "stderr": "error", "tty": "tty"}
-_REFUSAL_BYTES_MAX = 10 * 1024
-_REFUSALS: Mapping[int, type[StatusError]] = {400: BadRequest, 403: Forbidden, 404: NotFound, 503: ServiceUnavailable}
+_REJECTION_BYTES_MAX = 10 * 1024
+_REJECTIONS: Mapping[int, type[StatusError]] = {400: BadRequest, 403: Forbidden, 404: NotFound, 503: ServiceUnavailable}
 
 
 class SimulatedStreams(Protocol):
@@ -94,7 +94,7 @@ class PodStreams:
         except ServiceUnavailable as error:
             why = dial_words(address, error.__cause__ or error)
             raise StatusError(f'Get "https://{address}{target}{query}": {why}') from error
-        return await _or_refusal(answer)
+        return await _or_rejection(answer)
 
     async def _exec(self, context: RequestContext) -> Response:
         pod = await self._pod(context)
@@ -162,7 +162,7 @@ class PodStreams:
         return self._kubelets.address_of(node)
 
 
-async def _or_refusal(answer: Response) -> Response:
+async def _or_rejection(answer: Response) -> Response:
     """Returns the kubelet's response. A rejection in plain text becomes the message of a Status. Raises StatusError."""
     if answer.status < 300:
         return answer
@@ -170,10 +170,10 @@ async def _or_refusal(answer: Response) -> Response:
     if answer.stream is not None:
         async for piece in answer.stream:
             text += piece
-            if len(text) >= _REFUSAL_BYTES_MAX:
+            if len(text) >= _REJECTION_BYTES_MAX:
                 break
-    message = text[:_REFUSAL_BYTES_MAX].decode(errors="replace")
-    raise _REFUSALS.get(answer.status, InternalError)(message)
+    message = text[:_REJECTION_BYTES_MAX].decode(errors="replace")
+    raise _REJECTIONS.get(answer.status, InternalError)(message)
 
 
 def asked_ports(given: Iterable[str]) -> list[int]:

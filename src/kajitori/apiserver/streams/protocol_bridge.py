@@ -104,7 +104,7 @@ class RemoteCommand:
             self._fail("the kubelet closed the connection before it reported the command's exit status")
         self._end(NORMAL)
 
-    def refuse(self, why: str) -> None:
+    def reject(self, why: str) -> None:
         """Reports that the command could not begin, on the channel that otherwise reports its result."""
         status = InternalError(f"Internal error occurred: {why}", {"causes": [{"message": why}]}).status()
         self.to_client += self._socket.message(bytes((_ERROR,)) + orjson.dumps(status))

@@ -22,7 +22,7 @@ from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.apiserver.streams.service_addresses import ServiceAddresses
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
-from kajitori.apiserver.streams.webhook_refusals import refusal
+from kajitori.apiserver.streams.webhook_rejections import rejection
 from kajitori.client.connection import Address, Connection, encode_head
 from kajitori.client.credentials import Authorization, impersonation_headers, show_certificate
 from kajitori.client.idle_connections import IdleConnections
@@ -102,7 +102,7 @@ class WebhookCaller:
             await self._clock.sleep(pause_s)
         media = headers.get("content-type", "")
         if not 200 <= status <= 206:
-            raise CallFailed(refusal(status, media, answer))
+            raise CallFailed(rejection(status, media, answer))
         if not answer:
             raise CallFailed(f"0-length response with status code: {status} and content type: {media}")
         return answer

@@ -26,7 +26,7 @@ from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running, supervisor_of
 from kajitori.datadir.record import ClusterRecord, require_record, require_server, write_record
 from kajitori.etcd.member_removal import forget
-from kajitori.host.doctor import refuse_missing
+from kajitori.host.doctor import reject_missing
 from kajitori.host.processes import READ_AGAIN, handles, read_state
 from kajitori.kit.clock import SystemClock, within
 from kajitori.kit.linux import process_exit
@@ -62,7 +62,7 @@ def remove_node(data_dir: Path, name: str, *, force: bool) -> None:
 
 def change_nodes(layout: Layout, before: ClusterRecord, after: ClusterRecord, *, force: bool = False) -> None:
     """Change the running cluster from `before` to `after`. Raises CommandError."""
-    _refuse_what_cannot_change(layout, before, after)
+    _reject_what_cannot_change(layout, before, after)
     with _alone(layout):
         for name in sorted(set(before.node_names) - set(after.node_names), reverse=True):
             _take(layout, before, name, force=force)
@@ -71,7 +71,7 @@ def change_nodes(layout: Layout, before: ClusterRecord, after: ClusterRecord, *,
             _give(layout, after, fresh)
 
 
-def _refuse_what_cannot_change(layout: Layout, before: ClusterRecord, after: ClusterRecord) -> None:
+def _reject_what_cannot_change(layout: Layout, before: ClusterRecord, after: ClusterRecord) -> None:
     if not is_running(layout):
         raise CommandError(f"the cluster in {layout.root} is not running: start it with `kajitori up --nodes N`")
     if before.role.has_joined:
@@ -118,7 +118,7 @@ def _notify_supervisor(layout: Layout, record: ClusterRecord) -> None:
 
 
 def _give(layout: Layout, record: ClusterRecord, names: list[str]) -> None:
-    refuse_missing(layout.root)
+    reject_missing(layout.root)
     prepare(layout, record, time.time())
     try:
         asyncio.run(prepare_host(cluster_network(record), max(record.node_numbers), record.vacant))

@@ -6,16 +6,16 @@ from pathlib import Path
 
 from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
-from kajitori.app.wiring.ports import claims, refuse_taken_ports
+from kajitori.app.wiring.ports import claims, reject_taken_ports
 from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError
 from kajitori.datadir import data_dir
-from kajitori.datadir.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
+from kajitori.datadir.cluster_network import cluster_network, reject_missing_family, reject_wrong_network
 from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running, refuse_taken_host
+from kajitori.datadir.locks import is_running, reject_taken_host
 from kajitori.datadir.record import ETCD, ClusterRecord, read_record
 from kajitori.etcd.member import program
-from kajitori.host.doctor import refuse_missing
+from kajitori.host.doctor import reject_missing
 from kajitori.host.processes import end_orphans
 from kajitori.kit.clock import SystemClock
 
@@ -60,13 +60,13 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
 
 
 def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool) -> None:
-    from kajitori.app.settings.kubelet import read_settings, refuse_impossible
+    from kajitori.app.settings.kubelet import read_settings, reject_impossible
     from kajitori.kubelet.node.machine import read_machine
     from kajitori.nodes.configurations import kubelet_config
 
     file = kubelet_settings_file(layout, record)
     settings = read_settings(file, in_use=in_use)
-    refuse_impossible(file, settings, read_machine(Path("/")), kubelet_config(layout, record, record.node_names[0]))
+    reject_impossible(file, settings, read_machine(Path("/")), kubelet_config(layout, record, record.node_names[0]))
     if warning := settings.warning(file):
         warn(warning)
 
@@ -77,7 +77,7 @@ def check_start(layout: Layout, record: ClusterRecord) -> None:
         raise CommandError(
             f"the cluster in {layout.root} is already running: see `kajitori status`, or stop it with `kajitori down`"
         )
-    data_dir.refuse_foreign(layout)
+    data_dir.reject_foreign(layout)
     before = read_record(layout)
     if before and before.store != record.store and not {before.store, record.store} <= {"sqlite", ETCD}:
         raise CommandError(
@@ -85,17 +85,17 @@ def check_start(layout: Layout, record: ClusterRecord) -> None:
             f"use `--store {before.store}`, or another --data-dir"
         )
     if record.nodes:
-        refuse_wrong_network(before if data_dir.has_run(layout) else None, record)
+        reject_wrong_network(before if data_dir.has_run(layout) else None, record)
     check_host(layout, record)
     if record.nodes:
-        refuse_taken_host()
+        reject_taken_host()
     if before:
         end_orphans(layout)
     if record.nodes:
         from kajitori.nodes.leftovers import clear_leftovers
 
         clear_leftovers(layout, record, adopted=record.node_names if before else ())
-    refuse_taken_ports(claims(record, ingress=not _ingress_runs(layout, record)))
+    reject_taken_ports(claims(record, ingress=not _ingress_runs(layout, record)))
 
 
 def check_host(layout: Layout, record: ClusterRecord) -> None:
@@ -103,14 +103,14 @@ def check_host(layout: Layout, record: ClusterRecord) -> None:
     if full := data_dir.full_disk(layout):
         raise CommandError(f"the disk is {full}, or choose another directory with --data-dir")
     if record.nodes:
-        refuse_missing_family(record)
+        reject_missing_family(record)
         if os.geteuid() != 0:
             raise CommandError(
                 "real nodes need root (containers, network namespaces, nftables): "
                 "run `sudo kajitori up`, or only the control plane with `kajitori up --nodes 0`"
             )
-        refuse_missing(layout.root)
-        data_dir.refuse_unmountable(layout)
+        reject_missing(layout.root)
+        data_dir.reject_unmountable(layout)
     if record.runs_etcd:
         program()
 
@@ -119,10 +119,10 @@ def check_servers(layout: Layout, record: ClusterRecord) -> None:
     """Check the version skew to the cluster's servers, and warn of clock skew."""
     if not record.has_switch:
         return
-    from kajitori.app.wiring.version_skew import refuse_skew
+    from kajitori.app.wiring.version_skew import reject_skew
     from kajitori.host.clock_skew import skewed_clocks
 
-    refuse_skew(layout, record)
+    reject_skew(layout, record)
     for server, skew in asyncio.run(skewed_clocks(layout, SystemClock())).items():
         warn(f"server {server}: its {skew}")
 

@@ -11,7 +11,7 @@ from kajitori import __version__
 from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.preflight import check_host, check_settings
 from kajitori.app.commands.up import up
-from kajitori.app.wiring.version_skew import refuse_skew
+from kajitori.app.wiring.version_skew import reject_skew
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.datadir.layout import Layout
@@ -33,7 +33,7 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
     # A check that fails after the stop would leave the machine down.
     check_settings(layout, record)
     check_host(layout, record)
-    refuse_skew(layout, record)
+    reject_skew(layout, record)
     stop_supervisor(layout, record)
     progress(f"restarting with Kajitori {__version__}")
     up(UpOptions(data_dir=data_dir, given=given, detach=True, wait=True))

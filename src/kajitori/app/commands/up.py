@@ -87,7 +87,7 @@ def _change_service(layout: Layout, *, wanted: bool) -> None:
     if wanted == service.installed:
         return
     if wanted:
-        service.refuse_impossible()
+        service.reject_impossible()
     else:
         service.remove()
     if is_running(layout):

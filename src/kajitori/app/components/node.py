@@ -61,7 +61,7 @@ from kajitori.network.proxy.rules import RuleConfig
 from kajitori.network.proxy.table import TableConfig
 from kajitori.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
 from kajitori.nodes.host_servers import host_loopback
-from kajitori.nodes.name_conflict import refuse_namesake
+from kajitori.nodes.name_conflict import reject_namesake
 from kajitori.nodes.proxy_settings import read_settings as read_proxy_settings
 from kajitori.nodes.removal_request import NodeRemoved, leave, watch_for_dismissal
 from kajitori.serving.port import StatusPort
@@ -91,7 +91,7 @@ async def run_node(options: ComponentOptions, stopping: asyncio.Event) -> None:
     layout = Layout(options.data_dir)
     record, clock = require_record(layout), SystemClock()
     if record.has_switch:
-        await refuse_namesake(client_of(options, options.node, clock), options.node, record.machine_ip, clock)
+        await reject_namesake(client_of(options, options.node, clock), options.node, record.machine_ip, clock)
     node = _Node(options, layout, record, clock)
     try:
         await run_until(stopping, *node.services())

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from kajitori.apiserver.admission.plugin_settings import PluginSettings, read_plugin_settings, refuse_unconfigured
+from kajitori.apiserver.admission.plugin_settings import PluginSettings, read_plugin_settings, reject_unconfigured
 from kajitori.apiserver.audit.log_file import Rotation
 from kajitori.apiserver.audit.policy import read_policy
 from kajitori.apiserver.audit.settings import BATCH, FORMATS, MODES, AuditSettings
@@ -267,7 +267,7 @@ def _token_lifetime(flags: Flags) -> int | None:
 def _plugin_settings(flags: Flags) -> PluginSettings:
     path = flags.path("admission-control-config-file")
     settings = read_plugin_settings(path) if path is not None else PluginSettings()
-    refuse_unconfigured(flags.list("enable-admission-plugins"), settings)
+    reject_unconfigured(flags.list("enable-admission-plugins"), settings)
     return replace(
         settings,
         not_ready_s=flags.number("default-not-ready-toleration-seconds", settings.not_ready_s),

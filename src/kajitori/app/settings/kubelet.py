@@ -50,7 +50,7 @@ def read_settings(path: str, *, in_use: bool = False) -> KubeletSettings:
         raise CommandError(str(error)) from error
 
 
-def refuse_impossible(path: str, settings: KubeletSettings, machine: Machine, config: KubeletConfig) -> None:
+def reject_impossible(path: str, settings: KubeletSettings, machine: Machine, config: KubeletConfig) -> None:
     """Raises CommandError when more is reserved than this machine has."""
     asked = settings.applied(config)
     if asked.reserved_cpus and (absent := asked.reserved_cpus - read_topology().keys()):

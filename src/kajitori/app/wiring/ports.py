@@ -34,7 +34,7 @@ class Claim:
     def protocol(self) -> str:
         return "TCP" if self.kind == socket.SOCK_STREAM else "UDP"
 
-    def refusal(self, reason: str) -> CommandError:
+    def rejection(self, reason: str) -> CommandError:
         remedy = f"choose another with {self.option}" if self.option else self.remedy
         protocol = self.protocol.lower()
         asking = f"ss -Hlnp{protocol[0]} 'sport = :{self.port}'"
@@ -65,7 +65,7 @@ def claims(record: ClusterRecord, *, ingress: bool = True) -> list[Claim]:
     return found
 
 
-def refuse_taken_ports(wanted: Iterable[Claim]) -> None:
+def reject_taken_ports(wanted: Iterable[Claim]) -> None:
     """Raises CommandError for the first port in use, by another program or by another part of this cluster."""
     seen: dict[tuple[socket.SocketKind, int], str] = {}
     for claim in wanted:
@@ -73,10 +73,10 @@ def refuse_taken_ports(wanted: Iterable[Claim]) -> None:
             remedy = f"choose another with {claim.option}" if claim.option else "change one of them"
             raise CommandError(f"port {claim.port} is requested by both {other} and {claim.whose}: {remedy}")
         seen[claim.kind, claim.port] = claim.whose
-        _refuse_if_taken(claim)
+        _reject_if_taken(claim)
 
 
-def _refuse_if_taken(claim: Claim) -> None:
+def _reject_if_taken(claim: Claim) -> None:
     family = family_of(claim.address)
     with socket.socket(family.socket, claim.kind) as probe:
         if claim.kind == socket.SOCK_STREAM:
@@ -90,4 +90,4 @@ def _refuse_if_taken(claim: Claim) -> None:
             if error.errno == errno.EACCES:
                 remedy = f", or choose another with {claim.option}" if claim.option else ""
                 raise CommandError(f"port {claim.port} of {claim.whose} is privileged: run as root{remedy}") from error
-            raise claim.refusal(error.strerror or str(error)) from error
+            raise claim.rejection(error.strerror or str(error)) from error

@@ -38,7 +38,7 @@ async def _version_of(client: Client) -> str:
         return ""
 
 
-async def refuse_distant_server(client: Client, server: str, own: str = VERSION) -> None:
+async def reject_distant_server(client: Client, server: str, own: str = VERSION) -> None:
     """Raises CommandError if this server would be more than one release apart from another one."""
     theirs = await _version_of(client) or own
     if releases_apart(own, theirs) > 1:
@@ -62,7 +62,7 @@ def _steps(one: tuple[int, int], other: tuple[int, int]) -> int:
     return 1 if high == (low[0] + 1, 0) else 2
 
 
-async def refuse_older_server(client: Client, server: str, own: str = VERSION) -> None:
+async def reject_older_server(client: Client, server: str, own: str = VERSION) -> None:
     """Raises CommandError if this machine's version is newer than the server's."""
     theirs = await _version_of(client) or own
     if release_of(own) > release_of(theirs):
@@ -72,15 +72,15 @@ async def refuse_older_server(client: Client, server: str, own: str = VERSION) -
         )
 
 
-def refuse_skew(layout: Layout, record: ClusterRecord) -> None:
+def reject_skew(layout: Layout, record: ClusterRecord) -> None:
     """The same for this machine and all servers that it knows. Raises CommandError."""
     servers = read_servers(layout.servers)
     if not record.role.is_server:
-        asyncio.run(_ask_all(layout.identity(record.joined_as), servers, refuse_older_server))
+        asyncio.run(_ask_all(layout.identity(record.joined_as), servers, reject_older_server))
     elif len(servers) > 1:
         own = {record.machine_ip, *outside_addresses()}
         others = [server for server in servers if host_and_port(server)[0] not in own]
-        asyncio.run(_ask_all(layout.kubeconfig, others, refuse_distant_server))
+        asyncio.run(_ask_all(layout.kubeconfig, others, reject_distant_server))
 
 
 async def _ask_all(identity: Path, servers: Iterable[str], check: Check) -> None:

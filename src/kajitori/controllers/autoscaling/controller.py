@@ -162,14 +162,14 @@ class HorizontalPodAutoscalerController(Controller):
         try:
             selector = parse_label_selector(text)
         except BadRequest as error:
-            raise round_.refusal(
+            raise round_.rejection(
                 "InvalidSelector", f"couldn't convert selector into a corresponding internal selector object: {error}"
             ) from None
         pods = [pod for pod in self.pods.list(key.namespace) if selector.matches(labels_of(pod))]
         self._overlap.put(key, selector)
         if len(others := self._overlap.of(key.namespace, pods)) > 1:
             names = " ".join(f"{{{other.name} {other.namespace}}}" for other in others)
-            raise round_.refusal(
+            raise round_.rejection(
                 "AmbiguousSelector", f"pods by selector {text} are controlled by multiple HPAs: [{names}]"
             )
         inputs = ReplicaInputs(
@@ -238,6 +238,6 @@ class _Round:
         new = {"type": kind, "status": str(holds), "reason": reason, "message": message}
         set_condition(self.status["conditions"], new, timestamp(self.now_s))
 
-    def refusal(self, reason: str, message: str) -> _SyncAborted:
+    def rejection(self, reason: str, message: str) -> _SyncAborted:
         self.condition("ScalingActive", False, reason, message)
         return _SyncAborted(reason, message)

@@ -50,8 +50,8 @@ class JobController(Controller):
         uid, past = self._failures.get(key, ("", None))
         try:
             todo = plan(job, pods, self.clock.now(), past if uid == uid_of(job) else None)
-        except indexes.TooManyIndexes as refusal:
-            self.events.event(job, "Warning", "TooManyIndexes", str(refusal))
+        except indexes.TooManyIndexes as rejection:
+            self.events.event(job, "Warning", "TooManyIndexes", str(rejection))
             return None
         only_creates = bool(todo.create) and not (todo.release or todo.drop or todo.events)
         if not only_creates:

@@ -70,7 +70,7 @@ class ClaimProtection(Protection):
         )
 
     def in_use(self, obj: Object) -> bool:
-        """Whether a pod on a node uses the claim. Other pods do not count: their kubelet will refuse the claim."""
+        """Whether a pod on a node uses the claim. Other pods do not count: their kubelet will reject the claim."""
         users = self.pods.by_index(BY_CLAIM, f"{namespace_of(obj)}/{name_of(obj)}")
         return any(node_name(pod) and not is_terminal(pod) for pod in users)
 

@@ -268,19 +268,19 @@ class Images:
 
     async def _pull_with(self, name: str, credentials: Sequence[Credential]) -> Credential | None:
         """Returns the credential that was accepted, None when none was given. Raises RuntimeFailure with the errors of
-        all that were refused."""
+        all that were rejected."""
         if not credentials:
             await self._ask_registry(name, None)
             return None
-        refusals: dict[str, None] = {}
+        rejections: dict[str, None] = {}
         for credential in credentials:
             try:
                 await self._ask_registry(name, credential)
                 return credential
             except RuntimeFailure as error:
-                refusals[str(error)] = None
-        text = ", ".join(refusals)
-        raise RuntimeFailure(text if len(refusals) == 1 else f"[{text}]")
+                rejections[str(error)] = None
+        text = ", ".join(rejections)
+        raise RuntimeFailure(text if len(rejections) == 1 else f"[{text}]")
 
     async def _ask_registry(self, name: str, credential: Credential | None) -> None:
         """Raises RuntimeFailure, also when the node has reached its limit on pulls: the back-off leads to another

@@ -148,8 +148,8 @@ class PressureWatch:
         return not any(mark.is_crossed(room, with_reclaim=True) for mark, room in rooms)
 
 
-def refusal_under(pressure: Pressure, pod: Object) -> tuple[str, str] | None:
-    """The reason why a node under pressure refuses this pod; None when it takes the pod."""
+def rejection_under(pressure: Pressure, pod: Object) -> tuple[str, str] | None:
+    """The reason why a node under pressure rejects this pod; None when it takes the pod."""
     if not pressure.names or is_critical(pod):
         return None
     if pressure.names == ["MemoryPressure"] and (qos_class(pod) != BEST_EFFORT or _bears_memory_pressure(pod)):

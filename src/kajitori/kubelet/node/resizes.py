@@ -9,7 +9,7 @@ from kajitori.kubelet.devices.cpu_manager import exclusive_counts
 from kajitori.kubelet.node.preemption import to_push_out
 from kajitori.kubelet.pods.granted import IN_PROGRESS, as_granted, as_reported, waiting_resize
 from kajitori.kubelet.pods.resize_message import resize_message
-from kajitori.kubelet.pods.resizing import DEFERRED, amounts_in_force, refused
+from kajitori.kubelet.pods.resizing import DEFERRED, amounts_in_force, rejected
 from kajitori.kubelet.pods.worker import PodWorker
 
 _PINNED = 'Resize is infeasible for Guaranteed Pods alongside CPU Manager policy "static"'
@@ -58,27 +58,27 @@ class Resizes:
                 worker.record_event(
                     "Warning", "ResizeInfeasible", resize_message("infeasible", pod, generation, _PINNED)
                 )
-            state.resize_refused, state.wanted = ("Infeasible", _PINNED), pod
+            state.resize_rejected, state.wanted = ("Infeasible", _PINNED), pod
             return held
-        refusal = refused(pod, self.holders(worker), self._allocatable()) if held["spec"] != pod["spec"] else None
-        if refusal is None:
-            state.resize_refused = state.resize_waits_since_s = state.wanted = None
+        rejection = rejected(pod, self.holders(worker), self._allocatable()) if held["spec"] != pod["spec"] else None
+        if rejection is None:
+            state.resize_rejected = state.resize_waits_since_s = state.wanted = None
             if held["spec"] != pod["spec"]:
                 state.resize_generation, state.resize_error = generation, ""
                 worker.record_event("Normal", "ResizeStarted", resize_message("started", pod, generation))
         else:
-            told = state.wanted if state.resize_refused else None
+            told = state.wanted if state.resize_rejected else None
             if told is None or told["metadata"].get("generation") != generation:
                 worker.record_event(
-                    "Warning", "ResizeDeferred", resize_message(refusal[0], pod, generation, refusal[1])
+                    "Warning", "ResizeDeferred", resize_message(rejection[0], pod, generation, rejection[1])
                 )
-            state.resize_refused, state.wanted = (DEFERRED, refusal[1]), pod
+            state.resize_rejected, state.wanted = (DEFERRED, rejection[1]), pod
             others = list(self.holders(worker))
-            self._push_out(to_push_out(pod, others, lambda left: refused(pod, left, self._allocatable()) is None))
+            self._push_out(to_push_out(pod, others, lambda left: rejected(pod, left, self._allocatable()) is None))
             if state.resize_waits_since_s is None:
                 state.resize_waits_since_s = self._clock.monotonic()
         self._changed()
-        return pod if refusal is None else held
+        return pod if rejection is None else held
 
     def recall(self, worker: PodWorker) -> None:
         """Remember the resources that an earlier agent has given to a pod. For others, which the pod was not granted or
@@ -87,9 +87,9 @@ class Resizes:
         state.resized = amounts_in_force(state.pod)
         if begun := condition_of(state.pod, IN_PROGRESS):
             state.resize_generation = begun.get("observedGeneration") or state.pod["metadata"].get("generation")
-        state.resize_refused = waiting_resize(state.pod)
+        state.resize_rejected = waiting_resize(state.pod)
         granted = as_reported(state.pod)
-        if state.resize_refused is not None or pod_requests(granted) != pod_requests(state.pod):
+        if state.resize_rejected is not None or pod_requests(granted) != pod_requests(state.pod):
             state.wanted, state.pod = state.pod, granted
             state.resize_waits_since_s = self._clock.monotonic()
 

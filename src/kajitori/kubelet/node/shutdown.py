@@ -18,7 +18,7 @@ logger = logging.getLogger(__name__)
 
 REASON = "Terminated"
 MESSAGE = "Pod was terminated in response to imminent node shutdown."
-REFUSAL = ("NodeShutdown", "Pod was rejected as the node is shutting down.")
+REJECTION = ("NodeShutdown", "Pod was rejected as the node is shutting down.")
 SHUTTING_DOWN = "node is shutting down"
 RETRY = Backoff(initial_s=1.0, max_s=300.0)
 POLL_INTERVAL_S = 0.5

@@ -49,7 +49,7 @@ from kajitori.kubelet.pods.resizing import applied, exceeded, outdated_amounts, 
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.pods.state import PodEnd, PodState, Waiting, container_named
 from kajitori.kubelet.pods.termination import STOP_MIN_S, spec_grace_s
-from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, has_own_users, refuse_without_support, user_range
+from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, has_own_users, reject_without_support, user_range
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
 from kajitori.kubelet.runtime.interface import Resources, RuntimeFailure, RuntimeNotFound, UserRange
 from kajitori.kubelet.volumes.content import Downward
@@ -252,7 +252,7 @@ class PodActions:
         """Raises NoUserNamespace: a pod that wants its own users must not run with the node's."""
         if not has_own_users(self._state.pod):
             return None
-        refuse_without_support(handler, (await self._context.runtime.health()).handlers.get(handler))
+        reject_without_support(handler, (await self._context.runtime.health()).handlers.get(handler))
         return user_range(self._context.config.pods_dir, self._state.uid)
 
     async def _runtime_handler(self) -> str:

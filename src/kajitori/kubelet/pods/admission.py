@@ -16,7 +16,7 @@ AFFINITY = "NodeAffinity"
 _REASONS = {"cpu": "OutOfcpu", "memory": "OutOfmemory", "ephemeral-storage": "OutOfephemeral-storage"}
 
 
-STRICT_GROUPS_REFUSED = "SupplementalGroupsPolicy=Strict is not supported in this node"
+STRICT_GROUPS_REJECTED = "SupplementalGroupsPolicy=Strict is not supported in this node"
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,14 +28,14 @@ class HostFeatures:
     """Names of sysctls, or beginnings of names with `*`, that are allowed beside the safe ones."""
 
 
-def refusal(
+def rejection(
     pod: Object,
     others: Iterable[Object],
     allocatable: Mapping[str, str],
     node: Object | None,
     host: HostFeatures = HostFeatures(),
 ) -> tuple[str, str] | None:
-    """The reason and message of the refusal, or None when the pod may run. `others` are the pods that hold resources
+    """The reason and message of the rejection, or None when the pod may run. `others` are the pods that hold resources
     already. `node` is None while its object is not known: then its labels and taints are ignored."""
     return (
         _forbidden_sysctl(pod, host.unsafe_sysctls)
@@ -64,12 +64,12 @@ def _wrong_system(pod: Object, node: Object | None) -> tuple[str, str] | None:
     if has_strict_groups(pod) and node is not None:
         features = (node.get("status") or {}).get("features") or {}
         if not features.get("supplementalGroupsPolicy"):
-            return "SupplementalGroupsPolicyNotSupported", STRICT_GROUPS_REFUSED
+            return "SupplementalGroupsPolicyNotSupported", STRICT_GROUPS_REJECTED
     return None
 
 
 def _unconfined(pod: Object, host: HostFeatures) -> tuple[str, str] | None:
-    """Refuse a pod whose AppArmor profile could not be enforced, instead of ignoring the profile."""
+    """Reject a pod whose AppArmor profile could not be enforced, instead of ignoring the profile."""
     contexts = [pod["spec"].get("securityContext"), *(c.get("securityContext") for c in containers_of(pod["spec"]))]
     profiles = [context["appArmorProfile"] for context in contexts if context and context.get("appArmorProfile")]
     if not host.apparmor and any(profile["type"] != "Unconfined" for profile in profiles):

@@ -16,7 +16,7 @@ from kajitori.kubelet.cgroups.limits import container_limits, container_resource
 from kajitori.kubelet.devices.edits import DeviceProblem
 from kajitori.kubelet.images.puller import ImageProblem
 from kajitori.kubelet.pods.actions import StartContainer
-from kajitori.kubelet.pods.admission import STRICT_GROUPS_REFUSED
+from kajitori.kubelet.pods.admission import STRICT_GROUPS_REJECTED
 from kajitori.kubelet.pods.container_mounts import ContainerMounts
 from kajitori.kubelet.pods.container_spec import Resolved, container_config
 from kajitori.kubelet.pods.context import NodeContext
@@ -176,7 +176,7 @@ class ContainerStarter:
             return HandlerFeatures()
         health = await self._context.runtime.health()
         if strict and not health.strict_groups:
-            raise ConfigProblem(STRICT_GROUPS_REFUSED)
+            raise ConfigProblem(STRICT_GROUPS_REJECTED)
         return health.handlers.get(handler, HandlerFeatures())
 
     async def _environment(self, pod: Object, container: Object) -> dict[str, str]:

@@ -21,7 +21,7 @@ def _lines(mapping: dict[str, str]) -> str:
 
 
 def pod_field(pod: Object, path: str, *, host_ips: tuple[str, ...] = (), pod_ips: tuple[str, ...] = ()) -> str:
-    """Raises KeyError for a path that the API would have refused."""
+    """Raises KeyError for a path that the API would have rejected."""
     if match := _SUBSCRIPT.fullmatch(path):
         return (labels_of if match[1] == "labels" else annotations_of)(pod).get(match[2], "")
     simple = {

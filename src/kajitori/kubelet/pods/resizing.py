@@ -125,9 +125,9 @@ def exceeded(wanted: Mapping[str, tuple[int, int]]) -> str:
     return f"cannot decrease memory limits: {listed}" if found else ""
 
 
-def refused(pod: Object, others: Iterable[Object], allocatable: Mapping[str, str]) -> tuple[str, str] | None:
+def rejected(pod: Object, others: Iterable[Object], allocatable: Mapping[str, str]) -> tuple[str, str] | None:
     """Why the node cannot give the resources that the pod now requests: what it is out of, and the message of the pod's
-    condition. The API server refuses what the node could never give."""
+    condition. The API server rejects what the node could never give."""
     wanted = pod_requests(pod)
     used: dict[str, int] = dict.fromkeys(RESIZABLE, 0)
     for other in others:

@@ -32,7 +32,7 @@ class CrashBackoff:
 
 @dataclass(frozen=True, slots=True)
 class PodEnd:
-    """The reason why the node itself ends a pod: refused, evicted, or out of time."""
+    """The reason why the node itself ends a pod: rejected, evicted, or out of time."""
 
     reason: str
     message: str
@@ -115,8 +115,8 @@ class PodState:
     """The CPU and memory that a running container has been given since it was made, by its id."""
     wanted: Object | None = None
     """The object as it is in the API, while the node cannot give the resources that it asks for."""
-    resize_refused: tuple[str, str] | None = None
-    """The reason and message of the refusal, meanwhile."""
+    resize_rejected: tuple[str, str] | None = None
+    """The reason and message of the rejection, meanwhile."""
     resize_waits_since_s: float | None = None
     """Since when, on the monotonic clock."""
     resize_generation: int | None = None

@@ -44,7 +44,7 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
     spec, old = state.spec, known_status(state)
     now = timestamp(now_s)
     if _rejected(state):
-        return _refusal(state, now)
+        return _rejection(state, now)
     if _is_history(state, old):
         return old
     ending = state.is_leaving or state.end is not None or is_over(state)
@@ -114,7 +114,7 @@ def _rejected(state: PodState) -> bool:
     return state.end is not None and not state.admitted and not state.containers and not state.sandboxes
 
 
-def _refusal(state: PodState, now: str) -> Object:
+def _rejection(state: PodState, now: str) -> Object:
     assert state.end is not None
     status = {"phase": "Failed", "reason": state.end.reason, "message": state.end.message}
     if generation := state.pod["metadata"].get("generation"):
@@ -240,8 +240,8 @@ def _conditions(
 def _resize_conditions(state: PodState) -> list[Object]:
     """The conditions about resizes, which exist only while one waits, or an earlier one is in progress."""
     found: list[Object] = []
-    if state.resize_refused:
-        reason, message = state.resize_refused
+    if state.resize_rejected:
+        reason, message = state.resize_rejected
         found.append({"type": PENDING, "status": "True", "reason": reason, "message": message})
     if state.resize_generation is not None:
         error = {"reason": "Error", "message": state.resize_error} if state.resize_error else {}

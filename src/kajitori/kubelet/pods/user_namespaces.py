@@ -18,7 +18,7 @@ class NoUserNamespace(Exception):
     """Its message is that of the FailedCreatePodSandBox event."""
 
 
-def refuse_without_support(handler: str, known: HandlerFeatures | None) -> None:
+def reject_without_support(handler: str, known: HandlerFeatures | None) -> None:
     """Raises NoUserNamespace. `known` is None for a handler about which the runtime says nothing."""
     if known is not None and known.user_namespaces:
         return

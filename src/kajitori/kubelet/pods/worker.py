@@ -158,7 +158,7 @@ class PodWorker:
             self.state.end = end
             self._wakeup.set()
 
-    def refuse(self, reason: str, message: str) -> None:
+    def reject(self, reason: str, message: str) -> None:
         """Reject the pod, which is not admitted to this node."""
         self.state.end = PodEnd(reason, f"Pod was rejected: {message}")
         self._wakeup.set()

@@ -122,7 +122,7 @@ def _fitted(runtime: Table, *, systemd_cgroups: bool) -> Table:
 
 
 def _registry(found: Table) -> Table:
-    """Adds the usual directory of certificates, unless the file itself lists mirrors: containerd refuses both ways
+    """Adds the usual directory of certificates, unless the file itself lists mirrors: containerd rejects both ways
     together."""
     has_old_way = found.get("mirrors") or any("tls" in host for host in (found.get("configs") or {}).values())
     return found if has_old_way or found.get("config_path") else {**found, "config_path": CERTIFICATES}

@@ -1,6 +1,6 @@
 """POST /checkpoint/<namespace>/<pod>/<container>: an archive of a running container, for forensics.
 
-Many runtimes cannot do it: containerd learned it in version 2, and needs criu. Their refusal is passed on.
+Many runtimes cannot do it: containerd learned it in version 2, and needs criu. Their rejection is passed on.
 """
 
 import json

@@ -14,7 +14,7 @@ from kajitori.kubelet.images.loaded import LIMIT_S, CtrFailed, exported, find_lo
 
 PATH = "loadedImages"
 AT_ONCE = 2
-"""More requests are refused; the others' nodes ask again later."""
+"""More requests are rejected; the others' nodes ask again later."""
 
 
 class LoadedImages:

@@ -35,7 +35,7 @@ def sub_path_of(mount: Mapping[str, object], environment: Mapping[str, str]) -> 
 
 def open_sub_path(volume: Path, relative: str, *, make: bool = True) -> int:
     """Opens the path and returns its descriptor. Missing directories are made (if `make`); links that lead out are
-    refused.
+    rejected.
 
     A container that shares the volume may put a link anywhere at any moment, so the path is followed step by step, and
     what is found is kept open. Everybody who may write to the volume may write to new directories: they have the

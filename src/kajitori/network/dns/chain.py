@@ -165,8 +165,8 @@ class Chain:
         if not forwards and rules.zone == ROOT and self._custom_rules.uses_host_resolvers:
             forwards = [_HOST_RESOLVERS]
         if not forwards:
-            refuses = rules.is_empty or (rules.files and not rules.forwards)
-            return _failure("", dns.rcode.REFUSED if refuses else dns.rcode.SERVFAIL)
+            rejects = rules.is_empty or (rules.files and not rules.forwards)
+            return _failure("", dns.rcode.REFUSED if rejects else dns.rcode.SERVFAIL)
         for forward in forwards:
             if forward.is_closed:
                 return _failure("forward")

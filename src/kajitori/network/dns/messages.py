@@ -67,12 +67,12 @@ def _single(rrset: dns.rrset.RRset, record: object) -> dns.rrset.RRset:
 
 def truncation(query: bytes) -> bytes:
     """An empty response that makes the client retry over TCP."""
-    response = bytearray(refusal(query, dns.rcode.NOERROR))
+    response = bytearray(rejection(query, dns.rcode.NOERROR))
     response[2] |= 0x02
     return bytes(response)
 
 
-def refusal(query: bytes, rcode: dns.rcode.Rcode) -> bytes:
+def rejection(query: bytes, rcode: dns.rcode.Rcode) -> bytes:
     """An answer with nothing but an error code; the question is repeated when it can be read."""
     try:
         message = dns.message.from_wire(query, question_only=True)
@@ -80,10 +80,10 @@ def refusal(query: bytes, rcode: dns.rcode.Rcode) -> bytes:
         response.set_rcode(rcode)
         return response.to_wire()
     except (dns.exception.DNSException, ValueError):
-        return bare_refusal(query, rcode)
+        return bare_rejection(query, rcode)
 
 
-def bare_refusal(query: bytes, rcode: dns.rcode.Rcode) -> bytes:
+def bare_rejection(query: bytes, rcode: dns.rcode.Rcode) -> bytes:
     """A header alone (RFC 1035, 4.1.1): a response with recursion available; opcode and recursion desired are the
     query's."""
     flags = 0x8000 | (query[2] & 0x79) << 8 | 0x80 | int(rcode)

@@ -14,7 +14,7 @@ from kajitori.kit.clock import Clock
 from kajitori.network.dns.answers import TTL_S, Answer
 from kajitori.network.dns.chain import Chain, Lookup
 from kajitori.network.dns.custom_rules import CustomRules
-from kajitori.network.dns.messages import bare_refusal, refusal, render, rotations, size_max, truncation
+from kajitori.network.dns.messages import bare_rejection, rejection, render, rotations, size_max, truncation
 from kajitori.network.dns.metrics import DnsFigures, kind_name, rcode_name
 from kajitori.network.dns.ready_answers import Ready, ReadyAnswers
 from kajitori.network.dns.upstream import Unreachable, Upstream
@@ -86,23 +86,23 @@ class Responder:
         if len(query) < 12 or query[2] & 0x80:
             return None
         if (query[2] >> 3) & 0xF != dns.opcode.QUERY:
-            return bare_refusal(query, dns.rcode.NOTIMP)
+            return bare_rejection(query, dns.rcode.NOTIMP)
         try:
             message = dns.message.from_wire(query)
         except (dns.exception.DNSException, ValueError):
-            return refusal(query, dns.rcode.FORMERR)
+            return rejection(query, dns.rcode.FORMERR)
         if len(message.question) != 1 or message.question[0].rdclass != dns.rdataclass.IN:
-            return refusal(query, dns.rcode.FORMERR if len(message.question) != 1 else dns.rcode.REFUSED)
+            return rejection(query, dns.rcode.FORMERR if len(message.question) != 1 else dns.rcode.REFUSED)
         began_s = self._clock.monotonic()
         try:
             plugin, answer = await self._resolve(query, message, tcp, client)
         except Unreachable as unreachable:
             logger.debug("%s: %s", message.question[0].name, unreachable)
-            plugin, answer = "forward", refusal(query, dns.rcode.SERVFAIL)
+            plugin, answer = "forward", rejection(query, dns.rcode.SERVFAIL)
         except Exception:
             # An object or a question that we cannot handle must not leave other clients without an answer.
             logger.exception("failed to respond to a query for %s", message.question[0])
-            plugin, answer = "", refusal(query, dns.rcode.SERVFAIL)
+            plugin, answer = "", rejection(query, dns.rcode.SERVFAIL)
         if answer is None:
             return None
         duration_s = self._clock.monotonic() - began_s

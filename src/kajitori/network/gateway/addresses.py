@@ -49,8 +49,8 @@ def give(
         if not addresses and not reasons:
             said = "the cluster has no addresses of the requested IP family"
             reasons = [("Programmed", ("False", "AddressNotUsable", said))]
-        is_refused = reasons and (_wanted(gateway) or not addresses)
-        found[key_of(gateway)] = Allocation(why=reasons[0]) if is_refused else Allocation(addresses)
+        is_rejected = reasons and (_wanted(gateway) or not addresses)
+        found[key_of(gateway)] = Allocation(why=reasons[0]) if is_rejected else Allocation(addresses)
     return found
 
 

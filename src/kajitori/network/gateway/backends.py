@@ -38,8 +38,8 @@ class Backends:
         if reference.get("group") or target_kind != "Service":
             return "False", "InvalidKind", f"a backend must be a Service, not a {target_kind}"
         key = ObjectKey(reference.get("namespace") or namespace, reference["name"])
-        if refused := self._grants.refusal(kind, namespace, "Service", key):
-            return refused
+        if rejected := self._grants.rejection(kind, namespace, "Service", key):
+            return rejected
         self.services.add(key)
         if ((self._world.service(key) or {}).get("spec") or {}).get("type") == "ExternalName":
             said = (

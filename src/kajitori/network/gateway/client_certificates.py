@@ -23,8 +23,8 @@ def read_validation(listener: Listener, gateway: Object, world: GatewayObjects, 
         if reference["group"] or reference["kind"] != "ConfigMap":
             said = f"CA certificates must be in a ConfigMap, not in a {reference['kind']}"
             problem = "False", "InvalidCACertificateKind", said
-        elif refused := grants.refusal(_GATEWAY, namespace, "ConfigMap", key):
-            problem = refused
+        elif rejected := grants.rejection(_GATEWAY, namespace, "ConfigMap", key):
+            problem = rejected
         elif isinstance(text := read_authorities(world.config_map(key)), ValueError):
             problem = "False", "InvalidCACertificateRef", f"ConfigMap {key}: {text}"
         else:
@@ -56,8 +56,8 @@ def read_own(gateway: Object, world: GatewayObjects, grants: Grants) -> tuple[Ce
     bad = "InvalidClientCertificateRef"
     if reference.get("group") or reference.get("kind", "Secret") != "Secret":
         return None, ("False", bad, f"a certificate must be in a Secret, not in a {reference['kind']}")
-    if refused := grants.refusal(_GATEWAY, namespace, "Secret", key):
-        return None, refused
+    if rejected := grants.rejection(_GATEWAY, namespace, "Secret", key):
+        return None, rejected
     found = read_certificate(world.secret(key))
     if isinstance(found, str):
         return None, ("False", bad, f"Secret {key} cannot be used as a client certificate: {found}")

@@ -85,12 +85,12 @@ class Compiler:
         for kind, routes in world.routes.items():
             for route in sorted(routes, key=age):
                 name, meta = (kind, key_of(route)), route["metadata"]
-                refused = world.refused.get(name, "")
-                state = meta.get("uid"), meta.get("generation"), refused
+                rejected = world.rejected.get(name, "")
+                state = meta.get("uid"), meta.get("generation"), rejected
                 entry = known.get(name)
                 if entry is None or entry[0] != state:
                     parents = parents_of(route, kind, world, entrances, by_set)
-                    entry = state, compile_route(route, kind, parents, backends, refused)
+                    entry = state, compile_route(route, kind, parents, backends, rejected)
                 self._known[name] = entry
         return {name: outcome for name, (_, outcome) in self._known.items() if outcome.parents}
 

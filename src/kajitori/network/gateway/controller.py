@@ -36,7 +36,7 @@ from kajitori.network.gateway.machine import share_ports
 from kajitori.network.gateway.model import GatewayObjects, Named, age
 from kajitori.network.gateway.statuses import GatewayAddresses, StatusUpdate, statuses
 from kajitori.network.kernel.monitor import KernelChanges
-from kajitori.network.sync.bisect import find_refused
+from kajitori.network.sync.bisect import find_rejected
 from kajitori.network.sync.changes import Changes
 from kajitori.network.sync.service_slices import ServiceSlices
 from kajitori.network.sync.single_objects import SingleObjects
@@ -99,7 +99,7 @@ class Gateways:
         self._whole: set[ObjectKey] = set()
         """Gateways that are served at the machine's own address too."""
         self._followed = False
-        self._refused: dict[Named, tuple[int, str]] = {}
+        self._rejected: dict[Named, tuple[int, str]] = {}
         """Routes that Envoy does not take, each with its generation and the reason."""
 
     async def settled(self, listeners: Iterable[str], changed: Callable[[], None]) -> None:
@@ -218,7 +218,7 @@ class Gateways:
         self._tellings.mark()
         return found
 
-    async def find_refused(self, acceptance: Acceptance) -> bool:
+    async def find_rejected(self, acceptance: Acceptance) -> bool:
         """Leave out the routes that Envoy rejects, until they change. Returns whether there are any."""
         if self._world is None:
             return False
@@ -231,12 +231,12 @@ class Gateways:
             for name in names:
                 routes.setdefault(name[0], []).append(by_name[name])
             compiled = compile_gateways(replace(world, routes=routes), self._given)
-            return await acceptance.refusal(_merged(_NOTHING, compiled))
+            return await acceptance.rejection(_merged(_NOTHING, compiled))
 
-        blamed = await find_refused(list(by_name), ask)
+        blamed = await find_rejected(list(by_name), ask)
         for name, reason in blamed.items():
             logger.warning("%s %s is not served: Envoy rejects it: %s", *name, reason)
-            self._refused[name] = by_name[name]["metadata"].get("generation"), reason
+            self._rejected[name] = by_name[name]["metadata"].get("generation"), reason
             self.note()
         return bool(blamed)
 
@@ -247,7 +247,7 @@ class Gateways:
             for kind in kinds.ROUTES
             for route in found[kind]
         }
-        self._refused = {name: said for name, said in self._refused.items() if generations.get(name) == said[0]}
+        self._rejected = {name: said for name, said in self._rejected.items() if generations.get(name) == said[0]}
         return GatewayObjects(
             classes=found[kinds.GATEWAY_CLASS],
             gateways=found[kinds.GATEWAY],
@@ -260,7 +260,7 @@ class Gateways:
             slices=self._slices.of,
             secret=self._secrets.get,
             config_map=self._config_maps.get,
-            refused={name: reason for name, (_, reason) in self._refused.items()},
+            rejected={name: reason for name, (_, reason) in self._rejected.items()},
         )
 
     async def _write_statuses(self) -> None:

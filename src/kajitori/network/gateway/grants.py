@@ -6,7 +6,7 @@ from kajitori.network.gateway.model import Condition
 
 
 class Grants(ReferenceGrants):
-    def refusal(self, kind: str, namespace: str, target_kind: str, target: ObjectKey) -> Condition | None:
+    def rejection(self, kind: str, namespace: str, target_kind: str, target: ObjectKey) -> Condition | None:
         """The condition ResolvedRefs when no `kind` of a namespace may refer to this object of the core group."""
         if self.allow(kind, namespace, target_kind, target):
             return None

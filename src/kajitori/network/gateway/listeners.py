@@ -108,8 +108,8 @@ def _read_certificates(listener: Listener, world: GatewayObjects, grants: Grants
         key = ObjectKey(reference.get("namespace") or owner.namespace, reference["name"])
         if reference.get("group") or reference.get("kind", "Secret") != "Secret":
             yield "False", "InvalidCertificateRef", f"a certificate must be in a Secret, not in a {reference['kind']}"
-        elif refused := grants.refusal(kind, owner.namespace, "Secret", key):
-            yield refused
+        elif rejected := grants.rejection(kind, owner.namespace, "Secret", key):
+            yield rejected
         elif isinstance(found := read_certificate(world.secret(key)), str):
             yield "False", "InvalidCertificateRef", f"Secret {key} cannot be served as a certificate: {found}"
         else:
@@ -125,18 +125,18 @@ def _find_conflicts(entrance: Entrance) -> None:
     for listener in own:
         rivals = [other for other in own if other is not listener and other.port == listener.port]
         if why := _conflict(listener, rivals):
-            _refuse(listener, why)
+            _reject(listener, why)
     for listener in entrance.all_listeners:
         if listener.conditions.get("Accepted"):
             continue
         place = listener.transport, listener.port, listener.host
         other = taken.get(listener.port) if listener.transport != UDP else None
         if other is not None and other.transport != listener.transport:
-            _refuse(
+            _reject(
                 listener, (_PORT_TAKEN, f"port {listener.port} is used for {other.protocol} by listener {other.name}")
             )
         elif place in hosts:
-            _refuse(listener, (_HOST_TAKEN, f"another listener of port {listener.port} has the same hostname"))
+            _reject(listener, (_HOST_TAKEN, f"another listener of port {listener.port} has the same hostname"))
         else:
             hosts.add(place)
             if listener.transport != UDP:
@@ -152,7 +152,7 @@ def _conflict(listener: Listener, rivals: Sequence[Listener]) -> tuple[str, str]
     return None
 
 
-def _refuse(listener: Listener, why: tuple[str, str]) -> None:
+def _reject(listener: Listener, why: tuple[str, str]) -> None:
     reason, message = why
     listener.conditions |= {
         "Accepted": ("False", reason, message),

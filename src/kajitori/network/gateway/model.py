@@ -42,7 +42,7 @@ class GatewayObjects:
     slices: Callable[[ObjectKey], Iterable[Object]]
     secret: Callable[[ObjectKey], Object | None]
     config_map: Callable[[ObjectKey], Object | None]
-    refused: Mapping[Named, str] = field(default_factory=dict)
+    rejected: Mapping[Named, str] = field(default_factory=dict)
     """Routes and Gateways that Envoy does not take, with its reason."""
 
 

@@ -40,10 +40,10 @@ class Outcome:
     clusters: set[str] = field(default_factory=set)
 
 
-def compile_route(route: Object, kind: str, parents: list[Parent], backends: Backends, refused: str) -> Outcome:
-    """`refused` is Envoy's reason against the route; "" when it takes it."""
-    if refused:
-        return _left_out(parents, f"Envoy rejects it: {refused}")
+def compile_route(route: Object, kind: str, parents: list[Parent], backends: Backends, rejected: str) -> Outcome:
+    """`rejected` is Envoy's reason against the route; "" when it takes it."""
+    if rejected:
+        return _left_out(parents, f"Envoy rejects it: {rejected}")
     found = Outcome(())
     try:
         compile_kind = _compile_http if kind in _HTTP_KINDS else _compile_stream

@@ -190,8 +190,8 @@ def _of_listener_sets(world: GatewayObjects, compiled: Compiled, now: str) -> It
             status["listeners"] = _listeners(listeners, found, now)
         else:
             said = f"Gateway {entrance.key} does not allow ListenerSets from this namespace (allowedListeners)"
-            refused = "False", "NotAllowed", said
-            status = _set(status, {"Accepted": refused, "Programmed": refused}, found, now)
+            rejected = "False", "NotAllowed", said
+            status = _set(status, {"Accepted": rejected, "Programmed": rejected}, found, now)
             status["listeners"] = []
         yield StatusUpdate(kinds.LISTENER_SET, found, status)
 

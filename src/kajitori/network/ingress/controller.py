@@ -29,7 +29,7 @@ from kajitori.network.envoy.resources.certificates import Certificate, self_sign
 from kajitori.network.envoy.resources.clusters import moved_endpoints, outside
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
-from kajitori.network.envoy.resources.notices import REFUSED, Notice
+from kajitori.network.envoy.resources.notices import REJECTED, Notice
 from kajitori.network.envoy.xds.feed import Feed
 from kajitori.network.envoy.xds.server import serving
 from kajitori.network.envoy.xds.stream import LISTENERS
@@ -46,7 +46,7 @@ from kajitori.network.ingress.stream_ports import RETRY_S, StreamPorts
 from kajitori.network.ingress.streams import Streams
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.sync.changes import Changes
-from kajitori.network.sync.rejections import Refusals
+from kajitori.network.sync.rejections import Rejections
 from kajitori.network.sync.service_slices import ServiceSlices, service_of
 from kajitori.network.sync.single_objects import SingleObjects
 
@@ -114,7 +114,7 @@ class IngressController:
         if own := config.status_addresses:
             name, is_outside = config.node_name, config.is_outside
             self._status = IngressStatusController(client, cache, clock, name, own, kernel, is_outside=is_outside)
-        self._refusals: Refusals[str] = Refusals()
+        self._rejections: Rejections[str] = Rejections()
         owners: dict[str, tuple[Resource, Callable[[ObjectKey], Object | None]]] = {
             INGRESS.kind: (INGRESS, self._own.ingresses.get),
             INGRESS_CLASS.kind: (INGRESS_CLASS, self._own.classes.get),
@@ -246,7 +246,7 @@ class IngressController:
         assert self._resources is not None
         self._rested_at_s = now_s + (1 + _REST) * (self._clock.monotonic() - now_s)
         about_classes = class_notices(self._own.others.values(), list(self._own.classes.list()))
-        ask_again_s = self._notice_events.report([*self._resources.notices, *self._refused(), *about_classes])
+        ask_again_s = self._notice_events.report([*self._resources.notices, *self._rejected(), *about_classes])
         if ask_again_s is not None:
             self._sync_after(ask_again_s)
         self.ready.set()
@@ -264,7 +264,7 @@ class IngressController:
         """Compile, and let Envoy have what has changed."""
         self._whole = True
         self._move()
-        rejected = self._refusals.left_out(SpecHashes(self._own.ours))
+        rejected = self._rejections.left_out(SpecHashes(self._own.ours))
         streams = self._compile_streams()
         if self._streams.retries:
             self._sync_after(RETRY_S)
@@ -290,39 +290,39 @@ class IngressController:
         ours = self._own.ours.copy()
         now_s = self._clock.monotonic()
         wishes = SpecHashes(ours)
-        left_out = self._refusals.left_out(wishes)
-        kinds = await self._acceptance.refused_kinds()
+        left_out = self._rejections.left_out(wishes)
+        kinds = await self._acceptance.rejected_kinds()
         if kinds == [LISTENERS] and self._streams.missed(await self.envoy.admin.listeners()):
             self._feed.resend_nacked()
             self._note()
             return
         if kinds:
             kept = [ingress for key, ingress in ours.items() if key not in left_out]
-            refused = await self._acceptance.find_refused(by_age(kept), self._compile)
-            for key, reason in refused.items():
-                self._refusals.blame(key, wishes[key], reason, now_s)
-            found = bool(refused) or (
-                self._gateways is not None and await self._gateways.find_refused(self._acceptance)
+            rejected = await self._acceptance.find_rejected(by_age(kept), self._compile)
+            for key, reason in rejected.items():
+                self._rejections.blame(key, wishes[key], reason, now_s)
+            found = bool(rejected) or (
+                self._gateways is not None and await self._gateways.find_rejected(self._acceptance)
             )
             self._feed.resend_nacked()
             self._note()
             if not found:
-                said = "; ".join(f"{short(kind)}: {reason}" for kind, reason in self._feed.refused.items())
+                said = "; ".join(f"{short(kind)}: {reason}" for kind, reason in self._feed.rejected.items())
                 raise NetworkError(f"Envoy rejects resources that belong to no Ingress: {said}")
-        for key in self._refusals.due(now_s):
+        for key in self._rejections.due(now_s):
             again = [ingress for other, ingress in ours.items() if other == key or other not in left_out]
-            reason = await self._acceptance.refusal(self._compile(again))
+            reason = await self._acceptance.rejection(self._compile(again))
             if reason:
-                self._refusals.blame(key, wishes[key], reason, now_s)
+                self._rejections.blame(key, wishes[key], reason, now_s)
             else:
-                self._refusals.absolve(key)
+                self._rejections.absolve(key)
                 self._note()
-        if (next_s := self._refusals.next_s()) is not None:
+        if (next_s := self._rejections.next_s()) is not None:
             self._checks.mark_in(next_s - now_s)
 
-    def _refused(self) -> list[Notice]:
+    def _rejected(self) -> list[Notice]:
         said = "it is not served: Envoy rejects it: "
-        return [Notice(owner, REFUSED, f"{said}{reason}") for owner, reason in self._refusals.reasons()]
+        return [Notice(owner, REJECTED, f"{said}{reason}") for owner, reason in self._rejections.reasons()]
 
     def _compile(self, ingresses: Iterable[Object]) -> EnvoyResources:
         """For a trial: the compiler of the served Ingresses is not involved."""

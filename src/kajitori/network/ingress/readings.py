@@ -10,7 +10,7 @@ from kajitori.api.objects.ingresses import class_of
 from kajitori.network.envoy.resources.clusters import ServiceAt, Upstream, find_upstream, why_unreachable
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
-from kajitori.network.envoy.resources.notices import ANNOTATION, CLOSED, REFUSED, Notice, closed_notice
+from kajitori.network.envoy.resources.notices import ANNOTATION, CLOSED, REJECTED, Notice, closed_notice
 from kajitori.network.envoy.resources.rules import Reading, Rule
 from kajitori.network.envoy.resources.table import changed_keys, merged
 from kajitori.network.ingress.annotations import traefik
@@ -132,7 +132,7 @@ def _known(ingress: Object, reading: Reading, needs: Needs, *, is_rejected: bool
 
 
 def _unreadable(ingress: Object) -> Reading:
-    notice = Notice(key_of(ingress), REFUSED, f"it is not served: {FAULT}")
+    notice = Notice(key_of(ingress), REJECTED, f"it is not served: {FAULT}")
     closed = alone(lambda found: read_unserved(found, FAULT), ingress, lambda _: Reading())
     return replace(closed, notices=(notice,))
 

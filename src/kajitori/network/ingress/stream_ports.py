@@ -33,7 +33,7 @@ class StreamPorts:
         }
         self.opened: frozenset[str] = frozenset()
         """The names of the listeners that Envoy has, or is being given."""
-        self._refused: dict[str, tuple[str, float]] = {}
+        self._rejected: dict[str, tuple[str, float]] = {}
         """Why a port cannot be opened, and until when that result is cached, by the name of the listener."""
 
     def config_map(self, key: ObjectKey) -> Object | None:
@@ -48,39 +48,39 @@ class StreamPorts:
         """Ports that are rejected here are to be tried again after `RETRY_S`."""
         maps = {protocol: found for protocol, key in CONFIG_MAPS.items() if (found := self.config_map(key))}
         now_s = self._clock.monotonic()
-        self._refused = {name: found for name, found in self._refused.items() if found[1] > now_s}
+        self._rejected = {name: found for name, found in self._rejected.items() if found[1] > now_s}
         if not any(found.get("data") for found in maps.values()):
             self.opened = frozenset()
             return Streams()
         node_ports, balanced = _node_ports(services()), _balanced_ports(services())
 
-        def refusal(stream: Stream) -> str:
+        def rejection(stream: Stream) -> str:
             if whose := self._reserved.get(stream.port):
                 return f"it belongs to {whose}"
             if owner := node_ports.get((stream.protocol, stream.port)):
                 return f"it is a node port of Service {owner}"
             if owner := balanced.get((stream.protocol, stream.port)):
                 return f"it belongs to Service {owner}, which is a load balancer"
-            if stream.name in self._refused:
-                return self._refused[stream.name][0]
+            if stream.name in self._rejected:
+                return self._rejected[stream.name][0]
             if stream.name not in self.opened and (why := reason_against(stream, self._addresses)):
-                self._refused[stream.name] = why, now_s + RETRY_S
+                self._rejected[stream.name] = why, now_s + RETRY_S
                 return why
             return ""
 
-        streams = compile_streams(maps, service_at, slices, refusal, self._addresses)
+        streams = compile_streams(maps, service_at, slices, rejection, self._addresses)
         self.opened = frozenset(streams.listeners)
         return streams
 
     @property
     def retries(self) -> bool:
-        return bool(self._refused)
+        return bool(self._rejected)
 
     def missed(self, present: Iterable[str]) -> bool:
         """Take in which listeners Envoy has. Returns whether it could not open one."""
         missing = self.opened - frozenset(present)
         until_s = self._clock.monotonic() + RETRY_S
-        self._refused |= dict.fromkeys(missing, ("Envoy cannot listen on it; see the node's envoy.log", until_s))
+        self._rejected |= dict.fromkeys(missing, ("Envoy cannot listen on it; see the node's envoy.log", until_s))
         self.opened -= missing
         return bool(missing)
 

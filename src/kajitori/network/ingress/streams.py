@@ -98,10 +98,10 @@ def compile_streams(
     config_maps: Mapping[str, Object],
     service_at: ServiceAt,
     slices: Callable[[ObjectKey], Iterable[Object]],
-    refusal: Callable[[Stream], str],
+    rejection: Callable[[Stream], str],
     addresses: Sequence[str],
 ) -> Streams:
-    """`config_maps` are those that exist, by protocol. `refusal` gives the reason why the node cannot open a port at
+    """`config_maps` are those that exist, by protocol. `rejection` gives the reason why the node cannot open a port at
     these `addresses`, or ""."""
     found, services = Streams(), set()
     for protocol, config_map in sorted(config_maps.items()):
@@ -122,7 +122,7 @@ def compile_streams(
                 continue
             services.add(ObjectKey(stream.backend.namespace, stream.backend.service))
             upstream = _upstream(stream, service_at)
-            why = upstream if isinstance(upstream, str) else refusal(stream)
+            why = upstream if isinstance(upstream, str) else rejection(stream)
             if why or isinstance(upstream, str):
                 report(f"port {port} is not open: {why}")
                 continue

@@ -16,7 +16,7 @@ from kajitori.network.kernel.command import run
 from kajitori.network.layout import TABLE_PREFIX, ClusterNetwork
 
 HOOKS = ("forward", "input", "output")
-_REFUSALS = frozenset({"drop", "reject"})
+_REJECTIONS = frozenset({"drop", "reject"})
 _IPTABLES = {family.nft: family.iptables for family in FAMILIES.values()}
 
 T = TypeVar("T")
@@ -81,29 +81,29 @@ def find_dropping(chains: Iterable[Mapping[str, Any]], hook: str = "forward") ->
     """The base chains at a hook that drop, from the output of `nft -json list`; without rules, by their policy."""
     chains = list(chains)
     rules = [item["rule"] for item in chains if "rule" in item]
-    refusing = {_place(rule) for rule in rules if _refuses(rule)}
+    rejecting = {_place(rule) for rule in rules if _rejects(rule)}
     leads = [(_place(rule), target) for rule in rules if (target := _target(rule))]
-    refusing = _with_leading(refusing, leads)
+    rejecting = _with_leading(rejecting, leads)
     found = [
         (chain["family"], chain["table"], chain["name"], chain.get("policy"))
         for chain in (item["chain"] for item in chains if "chain" in item)
         if chain.get("hook") == hook and chain["family"] in ("ip", "ip6", "inet")
     ]
-    return [DroppingChain(*place) for *place, policy in found if policy == "drop" or tuple(place) in refusing]
+    return [DroppingChain(*place) for *place, policy in found if policy == "drop" or tuple(place) in rejecting]
 
 
 def find_legacy_dropping(listing: str) -> list[str]:
     """The hooks whose chains drop, from what `iptables -S` prints."""
-    refusing, leads = set[str](), list[tuple[str, str]]()
+    rejecting, leads = set[str](), list[tuple[str, str]]()
     for words in map(str.split, listing.splitlines()):
         if words[:1] == ["-P"] and words[2] == "DROP":
-            refusing.add(words[1])
+            rejecting.add(words[1])
         elif words[:1] == ["-A"] and words[2:3] in (["-j"], ["-g"]):  # A rule that only counts has no more words.
             if words[3] in ("DROP", "REJECT"):
-                refusing.add(words[1])
+                rejecting.add(words[1])
             leads.append((words[1], words[3]))
-    refusing = _with_leading(refusing, leads)
-    return [hook for hook in HOOKS if hook.upper() in refusing]
+    rejecting = _with_leading(rejecting, leads)
+    return [hook for hook in HOOKS if hook.upper() in rejecting]
 
 
 def legacy_families() -> list[IPFamily]:
@@ -116,11 +116,11 @@ def legacy_families() -> list[IPFamily]:
     return found
 
 
-def _with_leading(refusing: set[T], leads: Iterable[tuple[T, T]]) -> set[T]:
+def _with_leading(rejecting: set[T], leads: Iterable[tuple[T, T]]) -> set[T]:
     """These chains, and those from which every packet jumps to one of them."""
-    while more := {chain for chain, target in leads if target in refusing} - refusing:
-        refusing |= more
-    return refusing
+    while more := {chain for chain, target in leads if target in rejecting} - rejecting:
+        rejecting |= more
+    return rejecting
 
 
 def _place(rule: Mapping[str, Any]) -> Place:
@@ -133,11 +133,11 @@ def _verdict(rule: Mapping[str, Any]) -> Mapping[str, Any]:
     return parts[0] if len(parts) == 1 else {}
 
 
-def _refuses(rule: Mapping[str, Any]) -> bool:
+def _rejects(rule: Mapping[str, Any]) -> bool:
     """Whether the rule lets nothing pass. Targets of iptables differ from its conditions only by their type."""
     verdict = _verdict(rule)
     foreign = verdict.get("xt") or {}
-    return not _REFUSALS.isdisjoint(verdict) or (foreign.get("type"), foreign.get("name")) == ("target", "REJECT")
+    return not _REJECTIONS.isdisjoint(verdict) or (foreign.get("type"), foreign.get("name")) == ("target", "REJECT")
 
 
 def _target(rule: Mapping[str, Any] | None) -> Place | None:

@@ -1,7 +1,7 @@
 """Compiles a pod's allowed traffic into nftables chains. A chain is named after its content, so pods with equal rules
 share it.
 
-A chain returns for a connection that is allowed, and goes to `refuse` with any other.
+A chain returns for a connection that is allowed, and goes to `reject` with any other.
 """
 
 import hashlib
@@ -11,7 +11,7 @@ from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.policy.allowed import Allowed, NamedPort, Segment
 from kajitori.network.policy.blocks import written
 from kajitori.network.policy.documents import Direction, Peers, PeerSet
-from kajitori.network.policy.table import REFUSE, client, server
+from kajitori.network.policy.table import REJECT, client, server
 
 Group = frozenset[Peers] | frozenset[NamedPort]
 """Pods whose addresses, or addresses with ports, stand in one set."""
@@ -41,7 +41,7 @@ def chains_of(
     def verdict(segment: Segment) -> str:
         if segment.ends.anywhere:
             return "return"
-        return f"goto {add([*_matches(segment.ends, other, set_of, family), f'goto {REFUSE}'])}"
+        return f"goto {add([*_matches(segment.ends, other, set_of, family), f'goto {REJECT}'])}"
 
     if allowed.always.anywhere:
         return add(["return"]), chains
@@ -52,7 +52,7 @@ def chains_of(
         ports = ", ".join(f"{_range(segment)} : {verdict(segment)}" for segment in segments)
         if ports:
             rules.append(f"meta l4proto {protocol.lower()} ct reply proto-src vmap {{ {ports} }}")
-    return add([*rules, f"goto {REFUSE}"]), chains
+    return add([*rules, f"goto {REJECT}"]), chains
 
 
 def _matches(ends: PeerSet, other: str, set_of: Callable[[Group], str], family: IPFamily) -> Iterator[str]:

@@ -243,7 +243,7 @@ class Enforcement:
 
     async def _apply(self) -> None:
         now_s = self._clock.monotonic()
-        self._grant(await self._grants.reconsider(self._refused, now_s))
+        self._grant(await self._grants.reconsider(self._rejected, now_s))
         for family, table in self._tables.items():
             await self._apply_to(table, self._rules[family], now_s)
         self._grants.settle()
@@ -254,13 +254,13 @@ class Enforcement:
             await table.apply(rules.rules, rules.touched)
         except CommandFailed as error:
             logger.info("cannot apply NetworkPolicy rules: %s; isolating the invalid policy", error)
-            if await table.refusal(Ruleset()):
+            if await table.rejection(Ruleset()):
                 raise
-            refused = await self._grants.blame(self._refused, now_s)
-            if not refused:
+            rejected = await self._grants.blame(self._rejected, now_s)
+            if not rejected:
                 # Nothing is wrong with the rules, so the kernel's table is not what we think.
                 table.distrust()
-            self._grant(refused)
+            self._grant(rejected)
             self._changes.mark()  # the other family's table loses the policy, too
             rules.settle()
             await table.apply(rules.rules, rules.touched)
@@ -270,10 +270,10 @@ class Enforcement:
         for key in keys:
             self._put_policy(key)
 
-    async def _refused(self, keys: Collection[ObjectKey]) -> dict[ObjectKey, str]:
+    async def _rejected(self, keys: Collection[ObjectKey]) -> dict[ObjectKey, str]:
         """Those of these policies whose rules the kernel rejects, with the reasons."""
-        refused: dict[ObjectKey, str] = {}
+        rejected: dict[ObjectKey, str] = {}
         for family, table in self._tables.items():
-            wishes = {key: self._grants.wishes[key][family] for key in keys if key not in refused}
-            refused |= await table.refused({key: trial_rules(policy, family) for key, policy in wishes.items()})
-        return refused
+            wishes = {key: self._grants.wishes[key][family] for key in keys if key not in rejected}
+            rejected |= await table.rejected({key: trial_rules(policy, family) for key, policy in wishes.items()})
+        return rejected

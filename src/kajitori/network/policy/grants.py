@@ -13,7 +13,7 @@ from kajitori.client.informer import Informer
 from kajitori.network.family import IPFamily
 from kajitori.network.policy.documents import Policy, foreign_blocks, isolating, read_policy
 from kajitori.network.policy.port_names import HasPort, PortNames
-from kajitori.network.sync.rejections import FindRefused, Refusals
+from kajitori.network.sync.rejections import FindRejected, Rejections
 
 logger = logging.getLogger(__name__)
 
@@ -33,7 +33,7 @@ class Grants:
         """The policies as their owners want them."""
         self._suspects: set[ObjectKey] = set()
         """Policies that the kernel has not taken yet as they are now."""
-        self._refusals: Refusals[PolicyByFamily] = Refusals()
+        self._rejections: Rejections[PolicyByFamily] = Rejections()
         self._untold: dict[ObjectKey, tuple[str, str]] = {}
         """Reasons and messages for the owners of policies."""
         self._port_names = PortNames()
@@ -62,8 +62,8 @@ class Grants:
         """The policy as it is to be enforced; nothing when it is gone, or does not say which pods it selects."""
         document = self._policies.get(key)
         wish = self.wishes.get(key)
-        is_refused = self._refusals.holds(key, wish)
-        if document is None or (wish is not None and not is_refused):
+        is_rejected = self._rejections.holds(key, wish)
+        if document is None or (wish is not None and not is_rejected):
             return wish or {}
         try:
             return dict.fromkeys(self._families, isolating(document))
@@ -78,25 +78,25 @@ class Grants:
         """Note that the kernel may reject what it took before."""
         self._suspects.update(self.wishes)
 
-    async def blame(self, find_refused: FindRefused, now_s: float) -> Collection[ObjectKey]:
+    async def blame(self, find_rejected: FindRejected, now_s: float) -> Collection[ObjectKey]:
         """Find the policies that the kernel rejects."""
-        suspects = sorted(key for key in self._suspects if not self._refusals.holds(key, self.wishes.get(key)))
-        refused = await find_refused([key for key in suspects if key in self.wishes])
-        for key, reason in refused.items():
+        suspects = sorted(key for key in self._suspects if not self._rejections.holds(key, self.wishes.get(key)))
+        rejected = await find_rejected([key for key in suspects if key in self.wishes])
+        for key, reason in rejected.items():
             logger.warning("NetworkPolicy %s allows nothing: the kernel rejects its rules: %s", key, reason)
-            self._refusals.blame(key, self.wishes[key], reason, now_s)
+            self._rejections.blame(key, self.wishes[key], reason, now_s)
             self._untold[key] = "PolicyRefused", f"it allows nothing, because the kernel rejects its rules: {reason}"
-        return refused.keys()
+        return rejected.keys()
 
-    async def reconsider(self, find_refused: FindRefused, now_s: float) -> Collection[ObjectKey]:
+    async def reconsider(self, find_rejected: FindRejected, now_s: float) -> Collection[ObjectKey]:
         """Try rejected policies again after a while: kernels are updated too. Returns those that are accepted now."""
-        accepted = await self._refusals.reconsider(find_refused, now_s)
+        accepted = await self._rejections.reconsider(find_rejected, now_s)
         self._suspects.update(accepted)
         return accepted
 
     def next_s(self) -> float | None:
         """When `reconsider` or `check_named_ports` has something to do."""
-        times_s = self._refusals.next_s(), self._port_names.next_s()
+        times_s = self._rejections.next_s(), self._port_names.next_s()
         return min((time_s for time_s in times_s if time_s is not None), default=None)
 
     def await_ports(self, selects: Callable[[ObjectKey], bool], now_s: float) -> None:

@@ -21,9 +21,9 @@ from kajitori.network.policy.documents import Direction
 TABLE = f"{TABLE_PREFIX}policy"
 SELF = "self"
 """Each pod of this node that has policies, as a pair with itself: a pod may always connect to itself."""
-REFUSE = "refuse"
+REJECT = "refuse"
 FORWARD, UNTRACKED = "forward", "untracked"
-_BASE_CHAINS = frozenset({FORWARD, REFUSE, UNTRACKED})
+_BASE_CHAINS = frozenset({FORWARD, REJECT, UNTRACKED})
 
 
 def client(family: IPFamily) -> str:
@@ -74,7 +74,7 @@ table {ip} {TABLE} {{
 {discovery}    {ip} saddr . {ip} saddr @{SELF} drop
     {ip} daddr . {ip} daddr @{SELF} drop
   }}
-  chain {REFUSE} {{
+  chain {REJECT} {{
     {client(family)} . {server(family)} @{SELF} accept
     meta l4proto tcp ct state established reject with tcp reset
     drop

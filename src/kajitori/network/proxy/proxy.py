@@ -31,7 +31,7 @@ from kajitori.network.proxy.rules import RuleConfig, compile_ranges, service_ran
 from kajitori.network.proxy.services import CompiledServices
 from kajitori.network.proxy.union import Union
 from kajitori.network.sync.changes import Changes
-from kajitori.network.sync.rejections import Refusals
+from kajitori.network.sync.rejections import Rejections
 from kajitori.network.sync.service_slices import service_of
 
 logger = logging.getLogger(__name__)
@@ -91,7 +91,7 @@ class Proxy:
         self._dirty: set[ObjectKey] = set()
         self._suspects: set[ObjectKey] = set()
         """Services whose current rules the kernel has not taken yet."""
-        self._refusals: Refusals[Ruleset] = Refusals()
+        self._rejections: Rejections[Ruleset] = Rejections()
         self._granted = Union()
         """The rules of all Services except for those that the kernel rejects."""
         self._events = EventRecorder(client, clock, "kube-proxy", self._node.name) if client else None
@@ -206,18 +206,18 @@ class Proxy:
         self._granted.put(_RANGES, compile_ranges(self._compiled.config))
         for key in keys:
             rules = self._compiled.rules.get(key)
-            self._granted.put(key, None if self._refusals.holds(key, rules) else rules)
+            self._granted.put(key, None if self._rejections.holds(key, rules) else rules)
 
     async def _apply(self) -> None:
         now_s = self._clock.monotonic()
-        accepted = await self._refusals.reconsider(self._refused, now_s)
+        accepted = await self._rejections.reconsider(self._rejected, now_s)
         self._suspects.update(accepted)
         self._grant(accepted)
         try:
             await self._table.apply(self._granted.rules, self._granted.touched)
         except CommandFailed as error:
             logger.info("cannot apply Service rules: %s; isolating the invalid Service", error)
-            if await self._table.refusal(Ruleset()):
+            if await self._table.rejection(Ruleset()):
                 raise
             if not await self._blame(now_s):
                 # Nothing is wrong with the rules, so the kernel's table is not what we think.
@@ -225,23 +225,23 @@ class Proxy:
             await self._table.apply(self._granted.rules, self._granted.touched)
         self._granted.settle()
         self._suspects.clear()
-        if (next_s := self._refusals.next_s()) is not None:
+        if (next_s := self._rejections.next_s()) is not None:
             self._changes.mark_in(next_s - now_s)
 
-    async def _refused(self, keys: Collection[ObjectKey]) -> dict[ObjectKey, str]:
+    async def _rejected(self, keys: Collection[ObjectKey]) -> dict[ObjectKey, str]:
         rules = self._compiled.rules
-        return await self._table.refused({key: rules[key] for key in sorted(keys) if key in rules})
+        return await self._table.rejected({key: rules[key] for key in sorted(keys) if key in rules})
 
     async def _blame(self, now_s: float) -> bool:
         """Find the Services whose rules are rejected, and take them out. Returns whether there are any."""
-        refused = await self._refused([key for key in self._suspects if self._granted.has(key)])
-        for key, reason in refused.items():
-            self._refusals.blame(key, self._compiled.rules[key], reason, now_s)
+        rejected = await self._rejected([key for key in self._suspects if self._granted.has(key)])
+        for key, reason in rejected.items():
+            self._rejections.blame(key, self._compiled.rules[key], reason, now_s)
             logger.warning("Service %s has no rules: the kernel rejects them: %s", key, reason)
             if self._events and (service := self._compiled.services.get(key)):
                 document = {"apiVersion": "v1", "kind": "Service", **service}
                 self._events.event(
                     document, WARNING, "RulesRefused", f"the Service cannot be reached on this node: {reason}"
                 )
-        self._grant(refused)
-        return bool(refused)
+        self._grant(rejected)
+        return bool(rejected)

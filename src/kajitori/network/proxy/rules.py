@@ -29,7 +29,7 @@ from kajitori.network.proxy.table import (
     HAIRPIN,
     MARK_FOR_MASQUERADE,
     NODE_PORTS,
-    REFUSE,
+    REJECT,
     SERVICE_IPS,
     SERVICE_RANGES,
     TABLE,
@@ -182,7 +182,7 @@ def _compile_port(service: Object, addresses: list[str], port: _Port, config: Ru
     balancers = load_balancer_ips(service, config.family)
     reachable = port.backends.everywhere or port.backends.local
     if not reachable:
-        return _refusing(port, [*addresses, *outside, *balancers])
+        return _rejecting(port, [*addresses, *outside, *balancers])
 
     hairpin = {HAIRPIN: _hairpin(port.backends, config.node)}
     if not (port.affinity_s or port.node_port or outside or balancers):
@@ -241,9 +241,9 @@ def load_balancer_ips(service: Object, family: IPFamily = IPV4) -> list[str]:
     return [family.written(ip) for ip in found]
 
 
-def _refusing(port: _Port, addresses: Iterable[str]) -> Ruleset:
-    dead = {f"{ip} . {port.protocol} . {port.number}": f"goto {REFUSE}" for ip in addresses}
-    ports = {f"{port.protocol} . {port.node_port}": f"goto {REFUSE}"} if port.node_port else {}
+def _rejecting(port: _Port, addresses: Iterable[str]) -> Ruleset:
+    dead = {f"{ip} . {port.protocol} . {port.number}": f"goto {REJECT}" for ip in addresses}
+    ports = {f"{port.protocol} . {port.node_port}": f"goto {REJECT}"} if port.node_port else {}
     return Ruleset(maps={DEAD_IPS: dead, DEAD_PORTS: ports})
 
 

@@ -27,11 +27,11 @@ DEAD_PORTS = "dead-node-ports"
 HAIRPIN = "hairpin"
 SERVICE_RANGES = "service-ranges"
 CLUSTER_IPS = "cluster-ips"
-REFUSE = "refuse"
+REJECT = "refuse"
 BASE_CHAINS = frozenset(
     {
         *("raw-prerouting", "raw-output", "nat-prerouting", "nat-output", "nat-postrouting"),
-        *("filter-input", "filter-forward", "filter-output", "services", "dead-services", "no-such-port", REFUSE),
+        *("filter-input", "filter-forward", "filter-output", "services", "dead-services", "no-such-port", REJECT),
     }
 )
 
@@ -147,10 +147,10 @@ def _body(config: TableConfig) -> str:
     {config.node_port_match} meta l4proto . th dport vmap @{DEAD_PORTS}
   }}
   chain no-such-port {{
-    {ip} daddr @{CLUSTER_IPS} goto {REFUSE}
+    {ip} daddr @{CLUSTER_IPS} goto {REJECT}
     {ip} daddr @{SERVICE_RANGES} drop
   }}
-  chain {REFUSE} {{
+  chain {REJECT} {{
 {_reset(family)}    reject with {icmp} type port-unreachable
   }}
 """

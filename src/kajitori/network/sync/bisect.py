@@ -6,34 +6,34 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-async def find_refused(parts: Sequence[T], refusal: Callable[[Sequence[T]], Awaitable[str]]) -> dict[T, str]:
+async def find_rejected(parts: Sequence[T], rejection: Callable[[Sequence[T]], Awaitable[str]]) -> dict[T, str]:
     """Parts without which the rest is accepted, each with the reason against it.
 
-    `refusal` returns why these parts together are rejected, or "". If two parts clash only with each other, the later
+    `rejection` returns why these parts together are rejected, or "". If two parts clash only with each other, the later
     one is blamed. None is to blame when the rest is rejected without any of them. One culprit among n parts costs about
     two calls for each doubling of n.
     """
     blamed: dict[T, str] = {}
-    if parts and (reason := await refusal(parts)) and not await refusal([]):
-        await _divide([], parts, reason, refusal, blamed)
+    if parts and (reason := await rejection(parts)) and not await rejection([]):
+        await _divide([], parts, reason, rejection, blamed)
     return blamed
 
 
 async def _add(
-    good: list[T], more: Sequence[T], refusal: Callable[[Sequence[T]], Awaitable[str]], blamed: dict[T, str]
+    good: list[T], more: Sequence[T], rejection: Callable[[Sequence[T]], Awaitable[str]], blamed: dict[T, str]
 ) -> list[T]:
     """`good`, extended by those of `more` that are accepted with it."""
     if not more:
         return good
-    reason = await refusal([*good, *more])
-    return await _divide(good, more, reason, refusal, blamed) if reason else [*good, *more]
+    reason = await rejection([*good, *more])
+    return await _divide(good, more, reason, rejection, blamed) if reason else [*good, *more]
 
 
 async def _divide(
     good: list[T],
     more: Sequence[T],
     reason: str,
-    refusal: Callable[[Sequence[T]], Awaitable[str]],
+    rejection: Callable[[Sequence[T]], Awaitable[str]],
     blamed: dict[T, str],
 ) -> list[T]:
     """The same for parts that are rejected together, for this reason."""
@@ -41,4 +41,4 @@ async def _divide(
         blamed[more[0]] = reason
         return good
     half = len(more) // 2
-    return await _add(await _add(good, more[:half], refusal, blamed), more[half:], refusal, blamed)
+    return await _add(await _add(good, more[:half], rejection, blamed), more[half:], rejection, blamed)

@@ -24,7 +24,7 @@ class Verdict:
     """The feasible nodes, and for each other node the first filter that rejected it."""
 
     feasible: Mask
-    refusals: list[tuple[Filter, Mask]] = field(default_factory=list)
+    rejected_nodes: list[tuple[Filter, Mask]] = field(default_factory=list)
     searched: list[tuple[Filter, dict[int, str]]] = field(default_factory=list)
     """Rejections by filters that are called per node, with the reason for each row."""
     crowded: list[tuple[Filter, Counter[str], int]] = field(default_factory=list)
@@ -49,7 +49,7 @@ class Verdict:
     def rejected(self) -> Mask:
         """The nodes that a filter rejected. Those that the pod did not name were not checked at all."""
         found = np.zeros_like(self.feasible)
-        for _, lost in self.refusals:
+        for _, lost in self.rejected_nodes:
             found |= lost
         for _, rows in self.searched:
             found[list(rows)] = True
@@ -58,9 +58,9 @@ class Verdict:
     def replace_rejections(self, rows: Mask, plugin: Filter, reasons: Counter[str], helped: Mask) -> None:
         """The plugin rejects these nodes with their nominated pods. Preemption may resolve that on `helped`."""
         if np.count_nonzero(rows > self.feasible):
-            refusals = [(other, lost > rows) for other, lost in self.refusals]
+            rejected_nodes = [(other, lost > rows) for other, lost in self.rejected_nodes]
             searched = [(other, {r: why for r, why in found.items() if not rows[r]}) for other, found in self.searched]
-            self.refusals = [each for each in refusals if np.count_nonzero(each[1])]
+            self.rejected_nodes = [each for each in rejected_nodes if np.count_nonzero(each[1])]
             self.searched = [each for each in searched if each[1]]
         self.lost_to_nominated |= bool(np.count_nonzero(rows & self.feasible))
         self.feasible = self.feasible > rows
@@ -69,25 +69,25 @@ class Verdict:
 
     def rejections(self, reasons: Mapping[str, Counter[str]] | None = None) -> tuple[Rejection, ...]:
         """The number of rejected nodes per plugin, with the `reasons` of each plugin if they are given."""
-        if not (self.refusals or self.searched or self.crowded or self.unnamed or self.opinions):
+        if not (self.rejected_nodes or self.searched or self.crowded or self.unnamed or self.opinions):
             return ()
         counts: defaultdict[str, int] = defaultdict(int)
         if self.unnamed:
             counts[self.naming[0].name] = self.unnamed
-        for plugin, lost in self.refusals:
+        for plugin, lost in self.rejected_nodes:
             counts[plugin.name] += int(np.count_nonzero(lost))
         for plugin, rows in self.searched:
             counts[plugin.name] += len(rows)
         for plugin, _, count in self.crowded:
             counts[plugin.name] += count
         if self.opinions:
-            counts[EXTENDERS] = len(self.opinions.refused.keys() | self.opinions.hopeless.keys())
+            counts[EXTENDERS] = len(self.opinions.rejected.keys() | self.opinions.hopeless.keys())
         if reasons is None:
             return tuple([Rejection(name, count) for name, count in counts.items()])
         return tuple(Rejection(name, n, dict(reasons[name].most_common(REASONS_MAX))) for name, n in counts.items())
 
 
-class Refused(Exception):
+class Rejected(Exception):
     """A filter rejected the pod for all nodes. `unasked` are the filters that were not called for that reason."""
 
     def __init__(self, plugin: Filter, why: str, unasked: Sequence[Filter] = ()) -> None:
@@ -106,7 +106,7 @@ class Filters:
         self._per_node = tuple(f for f in filters if isinstance(f, NodeFilter))
 
     def run(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:
-        """Apply all filters to all nodes. Raises Refused and PluginError.
+        """Apply all filters to all nodes. Raises Rejected and PluginError.
 
         With `prefers_nominated`, the pod's nominated node is the only feasible one if it is feasible.
         """
@@ -124,7 +124,7 @@ class Filters:
                 if plugin.checks(pod, cluster):
                     _search(plugin, pod, cluster, verdict, self._filters[self._filters.index(plugin) + 1 :])
         except Unschedulable as why:
-            raise Refused(plugin, str(why), self._filters[self._filters.index(plugin) + 1 :]) from None
+            raise Rejected(plugin, str(why), self._filters[self._filters.index(plugin) + 1 :]) from None
         except Exception as error:
             raise PluginError("Filter", plugin, error) from error
         if cluster.nominated and not (prefers_nominated and self._keep_nominated(pod, cluster, verdict)):
@@ -206,14 +206,14 @@ def _apply(plugin: Filter, mask: Mask, verdict: Verdict) -> None:
         raise ValueError(f"filter() returned {found}: return a numpy array bool[{len(verdict.feasible)}] or None")
     lost = verdict.feasible > mask
     if np.count_nonzero(lost):
-        verdict.refusals.append((plugin, lost))
+        verdict.rejected_nodes.append((plugin, lost))
         verdict.feasible &= mask
 
 
 def _search(plugin: NodeFilter, pod: PodView, cluster: Cluster, verdict: Verdict, later: Sequence[Filter]) -> None:
     """If no node is left, nodes that `later` filters rejected are checked too: the first filter gives the reason."""
     reasons: dict[int, str] = {}
-    for among in (verdict.feasible, *(lost for other, lost in verdict.refusals if other in later)):
+    for among in (verdict.feasible, *(lost for other, lost in verdict.rejected_nodes if other in later)):
         for row in among.nonzero()[0].tolist():
             if reason := plugin.filter_node(pod, row, cluster):
                 if not isinstance(reason, str):
@@ -223,7 +223,7 @@ def _search(plugin: NodeFilter, pod: PodView, cluster: Cluster, verdict: Verdict
             break
     if reasons:
         verdict.searched.append((plugin, reasons))
-        verdict.refusals = [each for each in verdict.refusals if each[1].any()]
+        verdict.rejected_nodes = [each for each in verdict.rejected_nodes if each[1].any()]
 
 
 def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
@@ -233,7 +233,7 @@ def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
     if verdict.unnamed:
         names = " ".join(sorted(plugin.name for plugin in verdict.naming))
         reasons[verdict.naming[0].name][f"node(s) didn't satisfy plugin(s) [{names}]"] = verdict.unnamed
-    masked = [(plugin, lost, plugin.reasons(pod, lost, cluster)) for plugin, lost in verdict.refusals]
+    masked = [(plugin, lost, plugin.reasons(pod, lost, cluster)) for plugin, lost in verdict.rejected_nodes]
     for plugin, rows in verdict.searched:
         masked.append((plugin, cluster.nodes.mask_of(cluster.nodes.names[row] for row in rows), Counter(rows.values())))
     for plugin, lost, counted in masked:
@@ -248,15 +248,15 @@ def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
         wakes_on |= plugin.wakes_on
     if opinions := verdict.opinions:
         wakes_on = Change.ANY
-        refused = {node: why for node, why in opinions.refused.items() if node not in opinions.hopeless}
-        reasons[EXTENDERS].update((*refused.values(), *opinions.hopeless.values()))
-        helped |= cluster.nodes.mask_of(refused)
+        rejected = {node: why for node, why in opinions.rejected.items() if node not in opinions.hopeless}
+        reasons[EXTENDERS].update((*rejected.values(), *opinions.hopeless.values()))
+        helped |= cluster.nodes.mask_of(rejected)
     return Decision(
         message=availability(len(cluster.nodes), sum(reasons.values(), Counter[str]())),
         plugins=frozenset(plugin.name for plugin in plugins),
         wakes_on=wakes_on,
         preemptible=tuple(np.flatnonzero(helped).tolist()),
-        refused_by=plugins,
+        rejected_by=plugins,
         rejections=verdict.rejections(reasons),
     )
 

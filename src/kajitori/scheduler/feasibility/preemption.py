@@ -204,13 +204,13 @@ def is_preempted(pod: PodView) -> bool:
     return condition.get("status") == "True" and condition.get("reason") == BY_SCHEDULER
 
 
-def _ineligible(pod: PodView, cluster: Cluster, refusal: Decision) -> str:
+def _ineligible(pod: PodView, cluster: Cluster, rejection: Decision) -> str:
     """The reason why the pod may not have others evicted; empty when it may."""
     if pod.spec.get("preemptionPolicy") == "Never":
         return "not eligible due to preemptionPolicy=Never."
     nomination = cluster.nominated.of(pod.uid)
     row = cluster.nodes.row(nomination.node) if nomination else None
-    if row is not None and row in refusal.preemptible:
+    if row is not None and row in rejection.preemptible:
         lower = (other for other in cluster.nodes.pods[row].values() if other.priority < pod.priority)
         if any(other.deleting and is_preempted(other) for other in lower):
             return "not eligible due to a terminating pod on the nominated node."
@@ -219,7 +219,7 @@ def _ineligible(pod: PodView, cluster: Cluster, refusal: Decision) -> str:
 
 def preempt(
     pod: PodView,
-    refusal: Decision,
+    rejection: Decision,
     cluster: Cluster,
     profile: Filtering,
     budgets: Iterable[Object],
@@ -227,12 +227,12 @@ def preempt(
     enough: CandidateLimit = CandidateLimit(),
 ) -> Remedy:
     """Find a node and victims for a pod that the decision rejected. `budgets` are all PodDisruptionBudgets."""
-    if why := _ineligible(pod, cluster, refusal):
+    if why := _ineligible(pod, cluster, rejection):
         return Remedy(f"preemption: {why}")
     search = _Search(pod, profile, cluster, [budget_of(document) for document in budgets])
-    found = _candidates(search, refusal.preemptible, enough, rng)
-    if refusal.victims is not None and found:
-        found = list(_chosen(refusal.victims, cluster))
+    found = _candidates(search, rejection.preemptible, enough, rng)
+    if rejection.victims is not None and found:
+        found = list(_chosen(rejection.victims, cluster))
         if not found:
             return Remedy("preemption: no candidate node for preemption")
     if found:
@@ -243,16 +243,16 @@ def preempt(
 
 def proposals(
     pod: PodView,
-    refusal: Decision,
+    rejection: Decision,
     cluster: Cluster,
     profile: Filtering,
     rng: random.Random,
 ) -> dict[str, tuple[tuple[PodView, ...], int]]:
     """Maps a node to the pods to evict and the number of budgets that would break, for extenders to choose from."""
-    if _ineligible(pod, cluster, refusal):
+    if _ineligible(pod, cluster, rejection):
         return {}
     search = _Search(pod, profile, cluster, [budget_of(document) for document in cluster.budgets.values()])
-    found = _candidates(search, refusal.preemptible, CandidateLimit(), rng)
+    found = _candidates(search, rejection.preemptible, CandidateLimit(), rng)
     return {cluster.nodes.names[candidate.row]: (candidate.victims, candidate.violations) for candidate in found}
 
 

@@ -59,7 +59,7 @@ class _QueuedPod:
     """The number of latest attempts in a row that ended in an error."""
     not_before_s: float = 0.0
     wakes_on: Change = Change.ANY
-    refused_by: tuple[Filter, ...] = ()
+    rejected_by: tuple[Filter, ...] = ()
     gated: bool = False
     group: Hashable = None
     """The pod's group while it is unschedulable."""
@@ -149,12 +149,12 @@ class SchedulingQueue:
         waiting = self._known.get(uid)
         return (waiting.attempts + 1, self._clock.monotonic() - waiting.since_s) if waiting else (1, 0.0)
 
-    def refusing(self) -> Counter[tuple[str, str]]:
+    def rejecting(self) -> Counter[tuple[str, str]]:
         """The number of unschedulable pods by rejecting plugin and by the name of the pods' scheduler."""
         found: Counter[tuple[str, str]] = Counter()
         for uid in self._unschedulable:
             waiting = self._known[uid]
-            found.update((plugin.name, waiting.pod.scheduler) for plugin in waiting.refused_by)
+            found.update((plugin.name, waiting.pod.scheduler) for plugin in waiting.rejected_by)
         return found
 
     def put(self, pod: PodView) -> None:
@@ -190,7 +190,7 @@ class SchedulingQueue:
         for key, group in [each for each in self._groups.items() if each[0] not in but]:
             waiting = self._known[next(reversed(group.members))]
             if waiting.wakes_on & event.change and (
-                waiting.gated or self._helps(waiting.pod, waiting.refused_by, event)
+                waiting.gated or self._helps(waiting.pod, waiting.rejected_by, event)
             ):
                 group.wake(event.name)
                 self._release(key)
@@ -269,7 +269,7 @@ class SchedulingQueue:
         return ""
 
     def failed(
-        self, pod: PodView, wakes_on: Change, refused_by: tuple[Filter, ...] = (), *, for_all: bool = False
+        self, pod: PodView, wakes_on: Change, rejected_by: tuple[Filter, ...] = (), *, for_all: bool = False
     ) -> None:
         """Mark a pod as unschedulable until a change in `wakes_on`.
 
@@ -280,7 +280,7 @@ class SchedulingQueue:
         waiting = self._failed(pod, error=False)
         if waiting is None or before is None:
             return
-        waiting.wakes_on, waiting.refused_by = wakes_on, refused_by
+        waiting.wakes_on, waiting.rejected_by = wakes_on, rejected_by
         key, missed = self._key_of(waiting), pod.uid == self._deciding and self._missed & wakes_on
         if for_all and not missed and (following := self._released.pop(key, None)):
             # The others count as tried too, so the pod keeps its place among them.
@@ -346,7 +346,7 @@ class SchedulingQueue:
             del self._groups[key]
 
     def _key_of(self, waiting: _QueuedPod) -> Hashable:
-        alike = self._alike(waiting.pod, waiting.refused_by)
+        alike = self._alike(waiting.pod, waiting.rejected_by)
         return waiting.pod.uid if alike is None else (waiting.wakes_on, self._tenant(waiting.pod), alike)
 
     def _mark_unschedulable(self, uid: str, key: Hashable) -> None:

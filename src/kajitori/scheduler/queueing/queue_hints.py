@@ -47,12 +47,12 @@ class QueueHints:
                     return plugin.wakes_on
         return None
 
-    def helps(self, pod: PodView, refused_by: tuple[Filter, ...], event: Event) -> bool:
+    def helps(self, pod: PodView, rejected_by: tuple[Filter, ...], event: Event) -> bool:
         nomination = self._cluster.nominated.of(pod.uid)
         if nomination and event.node == nomination.node:
             # Either the reserved capacity is free now, or the nomination must stop keeping other pods away.
             return not (event.change & Change.POD_LEFT and self._is_evicting(nomination))
-        concerned = [plugin for plugin in refused_by if plugin.wakes_on & event.change]
+        concerned = [plugin for plugin in rejected_by if plugin.wakes_on & event.change]
         return not concerned or any(self._is_helped(pod, plugin, event) for plugin in concerned)
 
     def _is_evicting(self, nomination: Nomination) -> bool:
@@ -66,9 +66,9 @@ class QueueHints:
             return plugin.helped_by(pod, event, self._cluster)
         return True
 
-    def alike(self, pod: PodView, refused_by: tuple[Filter, ...]) -> Hashable | None:
+    def alike(self, pod: PodView, rejected_by: tuple[Filter, ...]) -> Hashable | None:
         """A key shared by pods that the same events help; None for a pod that must be checked by itself."""
-        answers = [(id(plugin), self._likeness(pod, plugin)) for plugin in refused_by]
+        answers = [(id(plugin), self._likeness(pod, plugin)) for plugin in rejected_by]
         # A pod rejected by something other than filters, such as a Reserve plugin, need not be like the others.
         alone = not answers or pod.uid in self._cluster.nominated or any(answer is None for _, answer in answers)
         return None if alone else tuple(answers)

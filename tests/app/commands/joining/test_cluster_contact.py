@@ -88,13 +88,13 @@ def test_response_with_an_injected_ca_is_rejected(tmp_path: Path) -> None:
         asyncio.run(main())
 
 
-def test_another_authority_is_refused(tmp_path: Path) -> None:
+def test_another_authority_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="is not the cluster of this join command"):
         contact(tmp_path, cluster_info(OTHER.certificate), key_hashes(OURS.certificate)[0])
 
 
 @pytest.mark.parametrize("body", [b"hello", b"{}", cluster_info(b"nothing")])
-def test_a_server_of_another_kind_is_refused(tmp_path: Path, body: bytes) -> None:
+def test_a_server_of_another_kind_is_rejected(tmp_path: Path, body: bytes) -> None:
     with pytest.raises(CommandError, match="returned no valid cluster-info"):
         contact(tmp_path, body, key_hashes(OURS.certificate)[0])
 

@@ -13,7 +13,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
-from kajitori.app.commands.joining.admission import joined_record, node_name, refuse_taken_name, this_machine
+from kajitori.app.commands.joining.admission import joined_record, node_name, reject_taken_name, this_machine
 from kajitori.app.commands.joining.cluster_contact import ClusterFacts, key_hashes, read_facts
 from kajitori.app.commands.joining.join import join
 from kajitori.app.commands.joining.tokens import GROUP, token_object
@@ -100,13 +100,13 @@ def node(machine_id: str, boot_id: str, ready: str) -> Object:
 )
 def test_name_of_a_live_machine_is_rejected(tmp_path: Path, found: Object, is_taken: bool) -> None:
     async def scenario(secured: Secured, client: Client) -> None:
-        await refuse_taken_name(client, "worker")
+        await reject_taken_name(client, "worker")
         await secured.server.objects.create(NODE, found)
         if is_taken:
             with pytest.raises(CommandError, match="another machine is already running as the node worker"):
-                await refuse_taken_name(client, "worker")
+                await reject_taken_name(client, "worker")
         else:
-            await refuse_taken_name(client, "worker")
+            await reject_taken_name(client, "worker")
 
     at_a_server(tmp_path, scenario)
 

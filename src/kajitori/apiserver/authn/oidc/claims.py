@@ -12,7 +12,7 @@ Expression = Callable[[Mapping[str, Any]], Any]
 """A compiled CEL expression over variables. Raises ValueError."""
 
 
-class ClaimRefused(Exception):
+class ClaimRejected(Exception):
     """The claims do not give a valid user. The message names the claim and the reason."""
 
 
@@ -57,16 +57,16 @@ def user_of(claims: Object, mappings: Mappings) -> User:
     for rule in mappings.user_rules:
         assert rule.expression is not None, "a user validation rule must have an expression"
         if _value("user validation rule", rule.expression, {"user": _shown(user)}) is not True:
-            raise ClaimRefused(rule.message or "a user validation rule is not met")
+            raise ClaimRejected(rule.message or "a user validation rule is not met")
     return user
 
 
 def _check_claim(rule: Rule, claims: Object) -> None:
     if rule.expression is not None:
         if _value("claim validation rule", rule.expression, {"claims": claims}) is not True:
-            raise ClaimRefused(rule.message or "a claim validation rule is not met")
+            raise ClaimRejected(rule.message or "a claim validation rule is not met")
     elif claims.get(rule.claim) != rule.value:
-        raise ClaimRefused(f"the claim {rule.claim} must be {rule.value!r}")
+        raise ClaimRejected(f"the claim {rule.claim} must be {rule.value!r}")
 
 
 def _username(mapped: Mapped, claims: Object) -> str:
@@ -76,9 +76,9 @@ def _username(mapped: Mapped, claims: Object) -> str:
         name = claims.get(mapped.claim)
         # An unverified email address may belong to somebody else.
         if mapped.claim == "email" and claims.get("email_verified", True) is not True:
-            raise ClaimRefused("the email is not verified")
+            raise ClaimRejected("the email is not verified")
     if not isinstance(name, str) or not name:
-        raise ClaimRefused(f"the username ({mapped.claim or 'expression'}) must be a string that is not empty")
+        raise ClaimRejected(f"the username ({mapped.claim or 'expression'}) must be a string that is not empty")
     return mapped.prefix + name
 
 
@@ -96,7 +96,7 @@ def _uid(mappings: Mappings, claims: Object) -> str:
     else:
         found = claims.get(mapped.claim) if mapped.claim else ""
     if not isinstance(found, str):
-        raise ClaimRefused("the uid must be a string")
+        raise ClaimRejected("the uid must be a string")
     return found
 
 
@@ -111,7 +111,7 @@ def _strings(what: str, value: Any) -> list[str]:
     if isinstance(value, str):
         return [value]
     if not isinstance(value, list | tuple) or not all(isinstance(item, str) for item in value):
-        raise ClaimRefused(f"{what} must be a string or a list of strings")
+        raise ClaimRejected(f"{what} must be a string or a list of strings")
     return list(value)
 
 
@@ -119,7 +119,7 @@ def _value(what: str, expression: Expression, variables: Mapping[str, Any]) -> A
     try:
         return expression(variables)
     except ValueError as error:
-        raise ClaimRefused(f"{what}: {error}") from error
+        raise ClaimRejected(f"{what}: {error}") from error
 
 
 def _shown(user: User) -> Object:

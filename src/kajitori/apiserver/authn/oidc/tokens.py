@@ -10,7 +10,7 @@ import jwt
 from kajitori.api.errors import Unauthorized
 from kajitori.api.meta import Object
 from kajitori.apiserver.authn.chain import Found
-from kajitori.apiserver.authn.oidc.claims import ClaimRefused, Mappings, user_of
+from kajitori.apiserver.authn.oidc.claims import ClaimRejected, Mappings, user_of
 from kajitori.apiserver.authn.oidc.keys import IssuerKeys
 from kajitori.apiserver.external.remote import RemoteError
 from kajitori.kit.clock import Clock
@@ -58,7 +58,7 @@ class IdTokens:
             claims = await self._verified(token, header)
             self._check(claims)
             user = user_of(claims, self._issuer.mappings)
-        except (ClaimRefused, RemoteError) as error:
+        except (ClaimRejected, RemoteError) as error:
             log.info("rejected a token from %s: %s", self._issuer.url, error)
             raise Unauthorized() from error
         shared = tuple(a for a in audiences if a in self._audiences) if audiences else self._audiences
@@ -69,24 +69,24 @@ class IdTokens:
     async def _verified(self, token: str, header: Object) -> Object:
         algorithm, key_id = header.get("alg"), header.get("kid")
         if algorithm not in self._issuer.algorithms:
-            raise ClaimRefused(f"signed with {algorithm}")
+            raise ClaimRejected(f"signed with {algorithm}")
         for key in await self._keys.candidates(key_id if isinstance(key_id, str) else None):
             try:
                 claims: Object = jwt.decode(token, key.key, algorithms=[algorithm], options=_ONLY_SIGNATURE)
                 return claims
             except (jwt.PyJWTError, TypeError, ValueError):
                 continue
-        raise ClaimRefused("it is not signed by any key of the issuer")
+        raise ClaimRejected("it is not signed by any key of the issuer")
 
     def _check(self, claims: Object) -> None:
         now_s = self._clock.now()
         expires = claims.get("exp")
         if not isinstance(expires, int | float) or expires < now_s:
-            raise ClaimRefused("expired")
+            raise ClaimRejected("expired")
         begins = claims.get("nbf", 0)
         if not isinstance(begins, int | float) or begins > now_s + _EARLY_S:
-            raise ClaimRefused("not valid yet")
+            raise ClaimRejected("not valid yet")
         named = claims.get("aud")
         told = [named] if isinstance(named, str) else named if isinstance(named, list) else []
         if not any(audience in self._issuer.audiences for audience in told):
-            raise ClaimRefused("the audience does not match")
+            raise ClaimRejected("the audience does not match")

@@ -19,7 +19,7 @@ from kajitori.app.commands.joining.cluster_contact import (
     trusted_authority,
 )
 from kajitori.app.commands.preflight import check_start
-from kajitori.app.wiring.version_skew import refuse_older_server
+from kajitori.app.wiring.version_skew import reject_older_server
 from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
@@ -47,13 +47,13 @@ async def introduce(
     client = bootstrap_client(options.server, authority, options.token, clock)
     try:
         facts = await read_facts(client, options.server)
-        await refuse_older_server(client, options.server)
+        await reject_older_server(client, options.server)
         address = own_address(options.server, facts.family)
         record = joined_record(before or ClusterRecord(), facts, name, address, options)
         record = replace(record, second_machine_ip=second_address(record))
         await asyncio.to_thread(check_start, layout, record)
-        await refuse_clashing_networks(record)
-        await refuse_taken_name(client, name)
+        await reject_clashing_networks(record)
+        await reject_taken_name(client, name)
         return record, await ask(client, authority, record)
     except (StatusError, Disconnected) as error:
         raise CommandError(
@@ -96,7 +96,7 @@ def joined_record(
     )
 
 
-async def refuse_clashing_networks(record: ClusterRecord) -> None:
+async def reject_clashing_networks(record: ClusterRecord) -> None:
     """Raises CommandError when this machine has a network of its own with addresses of the cluster."""
     from kajitori.network.podnet.host import find_clash, find_hidden, read_links
 
@@ -120,7 +120,7 @@ def this_machine() -> Machine:
     return Machine(found.machine_id, found.boot_id)
 
 
-async def refuse_taken_name(client: Client, name: str) -> None:
+async def reject_taken_name(client: Client, name: str) -> None:
     """Raises CommandError when another machine that is alive has this name."""
     try:
         node = await client.get(NODE, name)

@@ -73,7 +73,7 @@ async def trusted_authority(server: str, wanted: str, clock: Clock) -> bytes:
             f"{server} is not the cluster of this join command: its CA has the hash {hashes[0]}, not {wanted}; check "
             f"the address, or {_NEW_LINE}"
         )
-    _refuse_other_time(server, headers, clock.now())
+    _reject_other_time(server, headers, clock.now())
     pinned = x509.load_pem_x509_certificates(found)[hashes.index(wanted)].public_bytes(serialization.Encoding.PEM)
     itself = ClusterAccess(server=f"https://{server}", certificate_authority=pinned)
     return (await _cluster_info(server, itself, clock))[0]
@@ -107,7 +107,7 @@ def _authority(body: bytes) -> bytes:
     return found
 
 
-def _refuse_other_time(server: str, headers: Mapping[str, str], now_s: float) -> None:
+def _reject_other_time(server: str, headers: Mapping[str, str], now_s: float) -> None:
     ahead_s = now_s - (server_time_s(headers) or now_s)
     if abs(ahead_s) > DRIFT_MAX_S:
         way = "ahead of" if ahead_s > 0 else "behind"

@@ -39,7 +39,7 @@ def join(options: JoinOptions) -> None:
     if not options.server:
         _start_again(layout, before, options)
         return
-    _refuse_other_cluster(layout, before, options)
+    _reject_other_cluster(layout, before, options)
     if options.control_plane:
         from kajitori.app.commands.joining.server_join import join_as_server
 
@@ -73,9 +73,9 @@ def _start_again(layout: Layout, before: ClusterRecord | None, options: JoinOpti
     up(UpOptions(data_dir=layout.root, given=options.given, detach=options.detach, wait=options.wait))
 
 
-def _refuse_other_cluster(layout: Layout, before: ClusterRecord | None, options: JoinOptions) -> None:
+def _reject_other_cluster(layout: Layout, before: ClusterRecord | None, options: JoinOptions) -> None:
     if before is None:
-        data_dir.refuse_foreign(layout)
+        data_dir.reject_foreign(layout)
         return
     remove = f"`kajitori down --purge --keep-volumes --data-dir {layout.root}` removes it, except for its volumes"
     authority = layout.pki / "ca.crt"

@@ -12,7 +12,7 @@ from kajitori.app.commands.joining.tokens import delete_token
 from kajitori.app.commands.preflight import check_start
 from kajitori.app.commands.start import start
 from kajitori.app.settings.secure_defaults import confined
-from kajitori.app.wiring.version_skew import refuse_distant_server
+from kajitori.app.wiring.version_skew import reject_distant_server
 from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.interface import Client
 from kajitori.credentials.prepare import forget_authorities, prepare
@@ -32,7 +32,7 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
     clock = SystemClock()
 
     async def ask_keys(client: Client, _authority: bytes, _record: ClusterRecord) -> ServerKeys:
-        await refuse_distant_server(client, options.server)
+        await reject_distant_server(client, options.server)
         return await fetch(client, options.token, options.key)
 
     record, keys = asyncio.run(introduce(layout, before, options, clock, ask_keys))

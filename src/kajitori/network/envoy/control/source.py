@@ -21,7 +21,7 @@ class Source(Protocol):
 
     def added_to(self, resources: EnvoyResources) -> EnvoyResources: ...
 
-    async def find_refused(self, acceptance: Acceptance) -> bool:
+    async def find_rejected(self, acceptance: Acceptance) -> bool:
         """Leave out what Envoy rejects. Returns whether there is anything."""
 
     async def run(self) -> None: ...

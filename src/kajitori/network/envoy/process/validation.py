@@ -60,7 +60,7 @@ def _with_routes(listener: Resource, routes: dict[str, Resource]) -> Resource:
     return listener
 
 
-async def refusal(envoy: Path, bootstrap: Resource, directory: Path) -> str:
+async def rejection(envoy: Path, bootstrap: Resource, directory: Path) -> str:
     """The reason why Envoy rejects the configuration; "" when it does not."""
     with _trial_file(bootstrap, directory) as name:
         try:

@@ -61,9 +61,9 @@ class Feed:
         return next(reversed(self._open_streams()), None)
 
     @property
-    def refused(self) -> Mapping[str, str]:
+    def rejected(self) -> Mapping[str, str]:
         """The kinds of which Envoy rejects something, each with the reason."""
-        return self._stream.refused if self._stream else {}
+        return self._stream.rejected if self._stream else {}
 
     @property
     def pending(self) -> list[str]:

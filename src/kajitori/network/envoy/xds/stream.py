@@ -88,7 +88,7 @@ class DeltaStream:
         """Whether Envoy has closed the connection."""
 
     @property
-    def refused(self) -> Mapping[str, str]:
+    def rejected(self) -> Mapping[str, str]:
         """An error from Envoy for each kind with a NACKed resource that is still desired."""
         found = {}
         for kind, names in self._nacked.items():
@@ -181,7 +181,7 @@ class DeltaStream:
         for kind in KINDS:
             if kind == ROUTES and (self._warming or not self._in_flight.keys().isdisjoint((CLUSTERS, ENDPOINTS))):
                 return None
-            if kind == LISTENERS and blocked and not self.refused:
+            if kind == LISTENERS and blocked and not self.rejected:
                 break
             kept = blocked if kind == ROUTES else {}
             names = [name for name in self._to_send(kind) if name not in kept]

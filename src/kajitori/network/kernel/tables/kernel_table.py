@@ -11,7 +11,7 @@ from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.command import nft, run
 from kajitori.network.kernel.tables.ruleset import Names, Ruleset, difference
-from kajitori.network.kernel.tables.trial import Key, find_refused_rules, reason_of
+from kajitori.network.kernel.tables.trial import Key, find_rejected_rules, reason_of
 
 logger = logging.getLogger(__name__)
 
@@ -156,18 +156,18 @@ class KernelTable:
         self._applied.replace(old, target)
         self._retired, self._is_foreign = kept, False
 
-    async def refusal(self, wanted: Ruleset) -> str:
+    async def rejection(self, wanted: Ruleset) -> str:
         """The reason why the kernel would reject these rules; "" when it would accept them."""
         text = self.whole(wanted)
         return reason_of(await _errors(text), text)
 
-    async def refused(self, parts: Mapping[Key, Ruleset]) -> dict[Key, str]:
+    async def rejected(self, parts: Mapping[Key, Ruleset]) -> dict[Key, str]:
         """The parts that the kernel would reject each by itself, with the reasons."""
 
         def write(rules: Ruleset) -> str:
             return self._form.difference(Ruleset(), rules)
 
-        return await find_refused_rules(parts, self._form.skeleton, write, _errors)
+        return await find_rejected_rules(parts, self._form.skeleton, write, _errors)
 
     def whole(self, wanted: Ruleset) -> str:
         return self._form.skeleton + self._form.difference(Ruleset(), wanted)

@@ -35,7 +35,7 @@ def reason_of(errors: str, text: str) -> str:
     return next(iter(errors_by_line(errors, text).values()), "") or next(plain, "")[:500]
 
 
-async def find_refused_rules(
+async def find_rejected_rules(
     parts: Mapping[Key, Ruleset], base: str, write: Callable[[Ruleset], str], ask: Ask
 ) -> dict[Key, str]:
     """The parts that are rejected each by itself, with the reasons. `base` is the transaction that makes the fixed part
@@ -43,10 +43,10 @@ async def find_refused_rules(
     keys: defaultdict[str, list[Key]] = defaultdict(list)
     for key, rules in without_claimed(parts).items():
         keys[write(rules)].append(key)
-    texts, refused = list(keys), dict[str, str]()
+    texts, rejected = list(keys), dict[str, str]()
     for start in range(0, len(texts), AT_ONCE):
-        refused |= await _find(texts[start : start + AT_ONCE], base, ask)
-    return {key: reason for text, reason in refused.items() for key in keys[text]}
+        rejected |= await _find(texts[start : start + AT_ONCE], base, ask)
+    return {key: reason for text, reason in rejected.items() for key in keys[text]}
 
 
 def without_claimed(parts: Mapping[Key, Ruleset]) -> dict[Key, Ruleset]:

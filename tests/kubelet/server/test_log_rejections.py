@@ -25,14 +25,14 @@ def test_log_error_uses_the_reason_in_the_pod_status(spec, pull, after_s, said):
     async def scenario():
         async with fake_node() as node:
             if pull:
-                node.runtime.refuse["pull_image"] = pull
+                node.runtime.reject["pull_image"] = pull
                 spec["containers"] = [{"name": "main", "image": "other:1"}]
             await node.create(pod_object(**spec))
             await node.advance(after_s)
             await node.settle()
             (worker,) = node.kubelet.workers.values()
-            with pytest.raises(Failure, match="main") as refusal:
+            with pytest.raises(Failure, match="main") as rejection:
                 log_record(worker, "main", previous=False)
-            assert refusal.value.message == f'container "main" in pod "web" {said}'
+            assert rejection.value.message == f'container "main" in pod "web" {said}'
 
     asyncio.run(scenario())

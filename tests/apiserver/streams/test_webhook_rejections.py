@@ -1,6 +1,6 @@
 import pytest
 
-from kajitori.apiserver.streams.webhook_refusals import refusal
+from kajitori.apiserver.streams.webhook_rejections import rejection
 
 STATUS = b'{"kind":"Status","apiVersion":"v1","status":"Failure","message":"not you"}'
 
@@ -23,4 +23,4 @@ STATUS = b'{"kind":"Status","apiVersion":"v1","status":"Failure","message":"not 
     ],
 )
 def test_webhook_error_messages(status: int, media: str, body: bytes, said: str) -> None:
-    assert said in refusal(status, media, body)
+    assert said in rejection(status, media, body)

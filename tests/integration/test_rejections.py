@@ -26,7 +26,7 @@ class ControlPlane(Cluster):
     def start(self, *options: str, check: bool = True) -> subprocess.CompletedProcess[str]:
         return self.kajitori(*self.options, "--detach", "--wait", *options, check=check)
 
-    def refusal(self, *arguments: str) -> str:
+    def rejection(self, *arguments: str) -> str:
         """The single line that a failing command prints."""
         result = self.kajitori(*arguments, check=False)
         assert result.returncode == 1, result
@@ -56,7 +56,7 @@ def runs(pid: int) -> bool:
 
 @pytest.mark.parametrize("command", [("status",), ("down",), ("kubectl", "get", "pods"), ("image", "load", __file__)])
 def test_commands_without_a_cluster_say_that_there_is_none(plane: ControlPlane, command: tuple[str, ...]) -> None:
-    assert f"there is no cluster in {plane.data_dir}" in plane.refusal(*command)
+    assert f"there is no cluster in {plane.data_dir}" in plane.rejection(*command)
 
 
 def test_stopped_cluster_is_distinguished_from_a_missing_one(plane: ControlPlane) -> None:
@@ -66,24 +66,24 @@ def test_stopped_cluster_is_distinguished_from_a_missing_one(plane: ControlPlane
     status = plane.kajitori("status", check=False)
     assert status.returncode == 1
     assert "stopped" in status.stdout
-    assert "is not running: start it with `kajitori up`" in plane.refusal("image", "load", __file__)
+    assert "is not running: start it with `kajitori up`" in plane.rejection("image", "load", __file__)
 
 
 def test_images_need_a_node(plane: ControlPlane) -> None:
     plane.start()
-    assert "has no nodes to load images into" in plane.refusal("image", "load", __file__)
+    assert "has no nodes to load images into" in plane.rejection("image", "load", __file__)
 
 
 def test_the_store_cannot_be_exchanged(plane: ControlPlane) -> None:
     plane.start()
     plane.down()
-    assert "keeps its objects in sqlite" in plane.refusal(*plane.options, "--store=memory")
+    assert "keeps its objects in sqlite" in plane.rejection(*plane.options, "--store=memory")
 
 
 def test_unresponsive_datastore_fails_the_start(plane: ControlPlane) -> None:
-    refusal = plane.refusal(*plane.options, "--detach", "--wait", f"--store=etcd://127.0.0.1:{free_port()}")
-    assert "apiserver exited 5 times before it was ready" in refusal
-    assert "etcd 127.0.0.1" in refusal
+    rejection = plane.rejection(*plane.options, "--detach", "--wait", f"--store=etcd://127.0.0.1:{free_port()}")
+    assert "apiserver exited 5 times before it was ready" in rejection
+    assert "etcd 127.0.0.1" in rejection
     assert not plane.status()["running"]
 
 
@@ -137,8 +137,8 @@ def test_the_supervisor_ends_its_parts_and_they_are_replaced_when_killed(plane: 
 def test_foreign_directories_are_left_alone(plane: ControlPlane) -> None:
     plane.data_dir.mkdir()
     (plane.data_dir / "thesis.txt").write_text("mine")
-    assert "thesis.txt" in plane.refusal(*plane.options)
-    assert "no cluster in" in plane.refusal("down", "--purge")
+    assert "thesis.txt" in plane.rejection(*plane.options)
+    assert "no cluster in" in plane.rejection("down", "--purge")
     assert (plane.data_dir / "thesis.txt").read_text() == "mine"
 
 
@@ -152,7 +152,7 @@ def test_a_broken_file_is_named_and_purge_still_works(plane: ControlPlane, file:
         (plane.data_dir / file).unlink()
     else:
         (plane.data_dir / file).write_text(content)
-    assert str(plane.data_dir / file) in plane.refusal(*plane.options)
+    assert str(plane.data_dir / file) in plane.rejection(*plane.options)
     plane.down("--purge")
     assert not plane.data_dir.exists()
 

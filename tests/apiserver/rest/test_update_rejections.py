@@ -1,4 +1,4 @@
-"""Refusals of updates and patches that refer to another object than the stored one."""
+"""Rejections of updates and patches that refer to another object than the stored one."""
 
 import orjson
 import pytest

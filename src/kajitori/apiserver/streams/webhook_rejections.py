@@ -19,7 +19,7 @@ _NOT_ACCEPTABLE = 406
 _NO_COMMON_FORM = "the server was unable to respond with a content type that the client supports"
 
 
-def refusal(status: int, content_type: str, body: bytes) -> str:
+def rejection(status: int, content_type: str, body: bytes) -> str:
     """The message of a Status, if the response is one. Otherwise a sentence for the status code, with the response's
     text only where the code alone says too little."""
     if said := _message_of(body):
