@@ -376,11 +376,11 @@ async def test_one_process_serves_several_schedulers_and_counts_them_apart():
         assert placed["p3"] == ""
         events = {event["reportingComponent"] for event in await cluster.events("Scheduled")}
         assert events == {"default-scheduler", "limited"}
-        figures = {family.name: list(family.read()) for family in cluster.scheduler.figures()}
-        attempts = {tuple(labels.values()): count for labels, count in figures["scheduler_schedule_attempts_total"]}
+        metrics = {family.name: list(family.read()) for family in cluster.scheduler.metrics()}
+        attempts = {tuple(labels.values()): count for labels, count in metrics["scheduler_schedule_attempts_total"]}
         assert attempts["scheduled", "limited"] == attempts["scheduled", "default-scheduler"] == 1
-        assert ({"queue": "unschedulable"}, 1) in figures["scheduler_pending_pods"]
+        assert ({"queue": "unschedulable"}, 1) in metrics["scheduler_pending_pods"]
         steps = {
-            labels["extension_point"] for labels, _ in figures["scheduler_framework_extension_point_duration_seconds"]
+            labels["extension_point"] for labels, _ in metrics["scheduler_framework_extension_point_duration_seconds"]
         }
         assert steps == {"Filter", "Score", "Reserve", "PreBind", "Bind", "PostBind"}

@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from kajitori.kit.clock import SystemClock, VirtualClock
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 from kajitori.kit.health import Health
 from kajitori.serving.about import About
 from kajitori.serving.port import StatusPort
@@ -34,12 +34,12 @@ async def get(port, path, head=""):
     return int(answer.split()[1]), answer.partition("\r\n\r\n")[2]
 
 
-def test_health_and_figures_are_served_by_their_paths():
+def test_health_and_metrics_are_served_by_their_paths():
     async def scenario():
-        health, figures = Health(), Figures()
+        health, metrics = Health(), Metrics()
         health.ready["synced"] = lambda: "the caches are being filled"
-        figures.gauge("answer", "Of everything.", lambda: [({}, 42)])
-        status = StatusPort(SystemClock(), health, figures)
+        metrics.gauge("answer", "Of everything.", lambda: [({}, 42)])
+        status = StatusPort(SystemClock(), health, metrics)
         async with served(status):
             await status.listening.wait()
             assert await get(status.port, "/healthz") == (200, "ok")
@@ -59,7 +59,7 @@ def test_health_and_figures_are_served_by_their_paths():
 def test_statusz_has_the_start_time_and_flagz_the_flags():
     async def scenario():
         about = About(SystemClock(), "kube-scheduler", "v1.36.2", ["--v=2"], ["/metrics"])
-        status = StatusPort(SystemClock(), Health(), Figures(), about=about)
+        status = StatusPort(SystemClock(), Health(), Metrics(), about=about)
         async with served(status):
             await status.listening.wait()
             assert "Binary version: 1.36.2\n" in (await get(status.port, "/statusz"))[1]
@@ -74,7 +74,7 @@ def test_port_in_use_is_retried():
         clock = VirtualClock()
         with socket.create_server((LOCAL, 0)) as other:
             port = other.getsockname()[1]
-            status = StatusPort(clock, Health(), Figures())
+            status = StatusPort(clock, Health(), Metrics())
             async with served(status, port):
                 await clock.advance(100.0)
                 assert not status.listening.is_set()
@@ -88,7 +88,7 @@ def test_port_in_use_is_retried():
 @pytest.mark.parametrize("name", MALFORMED_HEADS)
 def test_a_malformed_head_is_rejected(name):
     async def scenario():
-        status = StatusPort(SystemClock(), Health(), Figures())
+        status = StatusPort(SystemClock(), Health(), Metrics())
         async with served(status):
             await status.listening.wait()
             return await status_for(status.port, MALFORMED_HEADS[name])

@@ -12,7 +12,7 @@ from playwright.sync_api import Page
 
 from kajitori.dashboard.assets import STATIC
 from tools.harness.dashboard import Served, chromium, dashboard, signed_in
-from tools.harness.measured_cluster import Cluster, Figure, cpu_s, resident_mb, running
+from tools.harness.measured_cluster import Cluster, Measurement, cpu_s, resident_mb, running
 from tools.harness.ports import free_port
 
 PODS_PER_DEPLOYMENT, PODS_PER_NODE = 100, 100
@@ -84,19 +84,19 @@ def first_page_kb(page: Page) -> float:
     return sum(len(gzip.compress((STATIC / name).read_bytes())) for name in {"index.html", *names}) / 1000
 
 
-def _loading(page: Page, pods: int) -> Iterator[Figure]:
+def _loading(page: Page, pods: int) -> Iterator[Measurement]:
     first_ms, all_ms = [], []
     for _ in range(LOADS):
         page.goto("/resources/pods", wait_until="commit")
         first_ms.append(page.evaluate(_UNTIL_SHOWN, ["tbody a", ""]))
         all_ms.append(page.evaluate(_UNTIL_SHOWN, [".total", f" of {pods:,}"]))
-    yield Figure("first rows, median", statistics.median(first_ms) / 1000, "s", 1)
-    yield Figure("all rows, median", statistics.median(all_ms) / 1000, "s", 5)
+    yield Measurement("first rows, median", statistics.median(first_ms) / 1000, "s", 1)
+    yield Measurement("all rows, median", statistics.median(all_ms) / 1000, "s", 5)
     typed = ("a", "ap", "app-0", "running simulated-1", "nothing", "")
-    yield Figure("filter, slowest", max(_filter_ms(page, text) for text in typed), "ms", 100)
+    yield Measurement("filter, slowest", max(_filter_ms(page, text) for text in typed), "ms", 100)
 
 
-def _rollout(page: Page, cluster: Cluster, pods: int, limit_s: float) -> Iterator[Figure]:
+def _rollout(page: Page, cluster: Cluster, pods: int, limit_s: float) -> Iterator[Measurement]:
     before_mb, peak_mb, live_mb, filter_ms = _heap_mb(page, collect=True), [], [], list[float]()
     print("replacing all pods", flush=True)
     began_s = time.monotonic()
@@ -104,7 +104,7 @@ def _rollout(page: Page, cluster: Cluster, pods: int, limit_s: float) -> Iterato
     until_s = time.monotonic() + limit_s
     while not filter_ms or not _is_rolled_out(cluster):
         if filter_ms and time.monotonic() > until_s:
-            yield Figure("filter during the start of the rollout, median", statistics.median(filter_ms), "ms", 100)
+            yield Measurement("filter during the start of the rollout, median", statistics.median(filter_ms), "ms", 100)
             return
         page.wait_for_timeout(min(SAMPLE_MS, limit_s * 100))
         filter_ms += [_filter_ms(page, text) for text in ("nothing", "app-0", "")]
@@ -112,19 +112,19 @@ def _rollout(page: Page, cluster: Cluster, pods: int, limit_s: float) -> Iterato
         live_mb.append(_heap_mb(page, collect=True))
     page.evaluate(_UNTIL_SHOWN, [".total", f" of {pods:,}"])
     print(f"the rollout took {time.monotonic() - began_s:.0f} s")
-    yield Figure("filter during the rollout, median", statistics.median(filter_ms), "ms", 100)
-    yield Figure("heap before the rollout", before_mb, "MB", 150)
-    yield Figure("heap during the rollout, peak", max(live_mb), "MB", 150)
-    yield Figure("the same, with garbage", max(peak_mb), "MB", 150)
-    yield Figure("heap after the rollout", _heap_mb(page, collect=True), "MB", 1.25 * before_mb)
+    yield Measurement("filter during the rollout, median", statistics.median(filter_ms), "ms", 100)
+    yield Measurement("heap before the rollout", before_mb, "MB", 150)
+    yield Measurement("heap during the rollout, peak", max(live_mb), "MB", 150)
+    yield Measurement("the same, with garbage", max(peak_mb), "MB", 150)
+    yield Measurement("heap after the rollout", _heap_mb(page, collect=True), "MB", 1.25 * before_mb)
 
 
-def _idle(served: Served) -> Iterator[Figure]:
-    yield Figure("memory of kajitori dashboard", resident_mb(served.process.pid), "MB", 150)
+def _idle(served: Served) -> Iterator[Measurement]:
+    yield Measurement("memory of kajitori dashboard", resident_mb(served.process.pid), "MB", 150)
     time.sleep(1)
     before_s = cpu_s(served.process.pid)
     time.sleep(IDLE_S)
-    yield Figure("its CPU while no page is open", 100 * (cpu_s(served.process.pid) - before_s) / IDLE_S, "%", 0.2)
+    yield Measurement("its CPU while no page is open", 100 * (cpu_s(served.process.pid) - before_s) / IDLE_S, "%", 0.2)
 
 
 def main() -> None:
@@ -146,7 +146,7 @@ def main() -> None:
             time.sleep(2)
         with chromium() as browser, signed_in(browser, served) as page:
             page.locator(".pod").first.wait_for()
-            print(Figure("first page, gzipped", first_page_kb(page), "kB", 100).row())
+            print(Measurement("first page, gzipped", first_page_kb(page), "kB", 100).row())
             for figure in _loading(page, options.pods):
                 print(figure.row(), flush=True)
             for figure in () if options.no_rollout else _rollout(page, cluster, options.pods, options.rollout_seconds):

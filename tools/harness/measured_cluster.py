@@ -17,7 +17,7 @@ TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
 
 @dataclass(frozen=True, slots=True)
-class Figure:
+class Measurement:
     """A row of the table: the measured thing, its value and unit, and the highest value that is acceptable."""
 
     name: str

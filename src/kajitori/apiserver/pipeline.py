@@ -23,7 +23,7 @@ from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.flow.seated_stream import SEATED_FROM_BYTES, SeatedStream
 from kajitori.apiserver.flow.write_turns import WriteTurns
-from kajitori.apiserver.metrics.requests import Metrics
+from kajitori.apiserver.metrics.requests import ServerMetrics
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo, attributes_of, request_info
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Credentials, User, Verdict, decided
 from kajitori.apiserver.requests.pretty_json import indented, read_by_people
@@ -84,7 +84,7 @@ class Pipeline:
     """Calling it answers a request; it raises nothing."""
 
     def __init__(
-        self, registry: Registry, clock: Clock, metrics: Metrics, flow: FlowControl, dispatch: Dispatch
+        self, registry: Registry, clock: Clock, metrics: ServerMetrics, flow: FlowControl, dispatch: Dispatch
     ) -> None:
         self._registry = registry
         self._clock = clock

@@ -38,7 +38,7 @@ from kajitori.apiserver.journal.forwarding import forwarded
 from kajitori.apiserver.journal.handlers import JournalHandlers
 from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.memory_budget import MemoryBudget
-from kajitori.apiserver.metrics.requests import Metrics
+from kajitori.apiserver.metrics.requests import ServerMetrics
 from kajitori.apiserver.metrics.server import measure, measure_budget
 from kajitori.apiserver.paths import PathTable
 from kajitori.apiserver.pipeline import Pipeline
@@ -138,7 +138,7 @@ class ApiServer:
             self._add_journal(self.config.journal, storage)
         self.discovery = Discovery(registry)
         self.health = Health()
-        self.metrics = Metrics()
+        self.metrics = ServerMetrics()
         self._about = statusz.About(clock, self.config.version, self.config.flags)
         self._profiles = profiles.Profiles(clock)
         self._openapi = OpenApi(registry, self.config.version, clock)

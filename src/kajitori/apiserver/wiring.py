@@ -352,7 +352,7 @@ def build(
         user_headers=tuple({*STANDARD.all, *config.authentication.trust.headers.all}),
         anonymous_paths=config.authentication.anonymous.paths,
         auditor=config.auditor,
-        families=(*around.figures.families, *aggregation.families, *services.families()),
+        families=(*around.metrics.families, *aggregation.families, *services.families()),
         trust_files=(*access.trust.files, *own_keys.files),
         _take_keys=take_keys,
         _begin=lambda: bootstrap(objects, _facts(config, access.trust, has_pod_groups=has_pod_groups)),

@@ -11,7 +11,7 @@ from kajitori.controllers.kinds import Kinds
 from kajitori.controllers.settings import Settings
 from kajitori.controllers.writes import Writes
 from kajitori.kit.clock import Clock
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 
 BY_CONTROLLER = "controller uid"
 
@@ -35,7 +35,8 @@ class Context:
         self.asked: set[Informer] = set()
         """Caches that were requested since this set was last cleared: a loop starts when its own caches are full."""
         self.writes = Writes(client, cache, clock)
-        self.figures = Figures()
+        self.metrics = Metrics()
+        self.figures = self.metrics  # the released name
         """The loops' metrics, with upstream's names."""
         self.kinds = Kinds(client, self.informer, cache, clock)
 

@@ -69,7 +69,7 @@ class ControllerManager:
             self.controllers.append(controller)
             self._needed[controller.name] = frozenset(self.context.asked)
         queues = {QUEUES.get(loop.name, loop.name): loop.queue for loop in self.controllers}
-        self.context.figures.register(*workqueue_metrics.families(queues))
+        self.context.metrics.register(*workqueue_metrics.families(queues))
         self._lead = lead
         self._acted = False
         self._clock = clock

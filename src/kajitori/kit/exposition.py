@@ -41,7 +41,7 @@ class Family:
     read: Callable[[], Iterable[Sample]]
 
 
-class Figures:
+class Metrics:
     """Metric families by name; their values are read at each scrape."""
 
     def __init__(self) -> None:

@@ -14,7 +14,7 @@ _START_FIELD = 19
 
 
 def families() -> Iterator[Family]:
-    figures: tuple[tuple[str, str, str, Callable[[], float]], ...] = (
+    metrics: tuple[tuple[str, str, str, Callable[[], float]], ...] = (
         ("process_cpu_seconds_total", "counter", "Processor time, user and system.", _cpu_s),
         ("process_resident_memory_bytes", "gauge", "Memory in use.", lambda: _memory_bytes(1)),
         ("process_virtual_memory_bytes", "gauge", "Address space in use.", lambda: _memory_bytes(0)),
@@ -41,7 +41,7 @@ def families() -> Iterator[Family]:
             lambda: resource.getrlimit(resource.RLIMIT_NOFILE)[0],
         ),
     )
-    for name, kind, help, read in figures:
+    for name, kind, help, read in metrics:
         yield Family(name, "counter" if kind == "counter" else "gauge", help, lambda read=read: _one(read))  # type: ignore[misc]
 
 

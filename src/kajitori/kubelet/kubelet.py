@@ -22,7 +22,7 @@ from kajitori.kubelet.csi.plugin import CsiPlugin
 from kajitori.kubelet.devices.manager import DeviceManager
 from kajitori.kubelet.images.loaded import find_loaded
 from kajitori.kubelet.images.puller import Copy, Images
-from kajitori.kubelet.metrics import AgentFigures, rejection_labels
+from kajitori.kubelet.metrics import AgentMetrics, rejection_labels
 from kajitori.kubelet.node.document import allocatable, pods_limits
 from kajitori.kubelet.node.eviction import rejection_under
 from kajitori.kubelet.node.housekeeping import Housekeeping
@@ -94,8 +94,8 @@ class Kubelet:
         self._containerd = (
             Containerd(replace(config.containerd, cdi_dir=config.cdi_dir), clock) if runtime is None else None
         )
-        self.figures = AgentFigures()
-        self._runtime = runtime or _cri_runtime(config, self.figures, around_pull)
+        self.metrics = AgentMetrics()
+        self._runtime = runtime or _cri_runtime(config, self.metrics, around_pull)
         self._pods = cache.informer(POD, field_selector=f"spec.nodeName={config.node_name}")
         self._services = cache.informer(SERVICE)
         self._nodes = cache.informer(NODE, field_selector=f"metadata.name={config.node_name}")
@@ -108,7 +108,7 @@ class Kubelet:
             self._runtime,
             clock,
             self.workers,
-            self.figures,
+            self.metrics,
             self._orphans,
             self.pods_known.is_set,
             self._check_node,
@@ -161,7 +161,7 @@ class Kubelet:
                 events.event(node, type_, reason, message)
 
         housekeeping = self._housekeeping = Housekeeping(
-            self.config, self._runtime, self._clock, self.workers.values, self.figures, record_node_event
+            self.config, self._runtime, self._clock, self.workers.values, self.metrics, record_node_event
         )
         self._registration = NodeRegistration(
             self.config, self._client, self._runtime, machine, self._clock, housekeeping, self.devices.plugins
@@ -209,14 +209,14 @@ class Kubelet:
             client=self._client,
             runtime=self._runtime,
             clock=self._clock,
-            images=Images(self._runtime, self._clock, objects, self.config, self.figures, self._copy_image, loaded),
+            images=Images(self._runtime, self._clock, objects, self.config, self.metrics, self._copy_image, loaded),
             objects=objects,
             contents=Contents(objects, self._clock),
             image_mounter=CtrImageMounter(
                 self.config.containerd.socket, read_host_traits(self.config.containerd.root).snapshotter
             ),
             events=events,
-            figures=self.figures,
+            metrics=self.metrics,
             services=self._services.list,
             address=NodeAddress(self.config.node_ips),
             allocatable=allocatable(machine, self.config),
@@ -305,7 +305,7 @@ class Kubelet:
         if rejected is None:
             worker.state.admitted = True
             return
-        self.figures.rejections.add(rejection_labels(rejected[0]))
+        self.metrics.rejections.add(rejection_labels(rejected[0]))
         worker.reject(*rejected)
         worker.record_event("Warning", *rejected)
 
@@ -393,7 +393,7 @@ class Kubelet:
             if other.state.end is None:
                 other.record_event("Warning", REASON, MESSAGE)
                 other.stop(PodEnd(REASON, MESSAGE))
-                self.figures.preemptions.add("")
+                self.metrics.preemptions.add("")
         return others
 
     def _worker_ended(self, uid: str, task: asyncio.Task[None]) -> None:
@@ -440,8 +440,8 @@ class Kubelet:
             yield {**worker.state.pod, "status": worker.state.reported or worker.state.pod.get("status") or {}}
 
 
-def _cri_runtime(config: KubeletConfig, figures: AgentFigures, around_pull: AroundPull | None) -> Runtime:
+def _cri_runtime(config: KubeletConfig, metrics: AgentMetrics, around_pull: AroundPull | None) -> Runtime:
     from kajitori.kubelet.runtime.cri_runtime import CriRuntime
 
-    runtime: Runtime = CriRuntime(str(config.containerd.socket), figures, around_pull)
+    runtime: Runtime = CriRuntime(str(config.containerd.socket), metrics, around_pull)
     return runtime

@@ -67,7 +67,7 @@ def _histogram(name: str, help: str, labels: str = "", bounds_s: Sequence[float]
     return Histogram(f"kubelet_{name}", help, labels, bounds_s)
 
 
-class AgentFigures:
+class AgentMetrics:
     def __init__(self) -> None:
         self.runtime = _histogram(
             "runtime_operations_duration_seconds", "Latency of runtime operations.", "operation_type", RUNTIME_S

@@ -17,7 +17,7 @@ from kajitori.api.errors import StatusError
 from kajitori.kit import process_metrics
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.exposition import Figures, exposed
+from kajitori.kit.exposition import Metrics, exposed
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Answer, Request, read_request, send_answer
 from kajitori.kit.http_parser import BadMessage
@@ -41,7 +41,7 @@ class StatusPort:
         self,
         clock: Clock,
         health: Health,
-        figures: Figures,
+        metrics: Metrics,
         *,
         guard: Guard | None = None,
         about: About | None = None,
@@ -49,7 +49,7 @@ class StatusPort:
     ) -> None:
         self._clock = clock
         self._health = health
-        self._figures = figures
+        self._metrics = metrics
         self._guard = guard
         self._about = about
         self._pages = pages or {}
@@ -108,7 +108,7 @@ class StatusPort:
         """The response to a request that has been allowed."""
         accept = request.header("accept")
         if request.path == "/metrics":
-            return Answer(*self._figures.exposed(accept))
+            return Answer(*self._metrics.exposed(accept))
         if request.path == "/metrics/slis":
             return Answer(*exposed((*process_metrics.families(), *self._health.families()), accept))
         if self._about is not None and (answer := status_page(self._about, request)) is not None:

@@ -31,10 +31,10 @@ def rejection(pod: Object, node: Object, neighbours: Iterable[Object]) -> tuple[
     ]
     for name in grown:
         if wanted[name] > capacity.get(name, 0):
-            figures = f"requested: {wanted[name]}, capacity: {capacity.get(name, 0)}"
-            return "Infeasible", f"Node didn't have enough capacity: {name}, {figures}"
+            metrics = f"requested: {wanted[name]}, capacity: {capacity.get(name, 0)}"
+            return "Infeasible", f"Node didn't have enough capacity: {name}, {metrics}"
     for name in grown:
         if wanted[name] + (used := sum(each.get(name, 0) for each in others)) > capacity[name]:
-            figures = f"requested: {wanted[name]}, used: {used}, capacity: {capacity[name]}"
-            return "Deferred", f"Node didn't have enough resource: {name}, {figures}"
+            metrics = f"requested: {wanted[name]}, used: {used}, capacity: {capacity[name]}"
+            return "Deferred", f"Node didn't have enough resource: {name}, {metrics}"
     return None

@@ -46,7 +46,7 @@ class World:
         self.authorizer = Rules(*verbs)
         registry = Registry()
         around = AdmissionDependencies(self.objects, self.authorizer, registry, Versions(registry), VirtualClock())
-        self.figures = around.figures
+        self.metrics = around.metrics
         self.mutating, self.validating = MutatingPolicies(around), ValidatingPolicies(around)
 
     def policy(self, name: str = "p", *, binding: Object | None = None, **spec: Any) -> None:
@@ -515,7 +515,7 @@ def test_failed_validations_are_counted_by_action(fields: dict[str, Any], counte
     world = World()
     world.policy(**{**enough(), **fields})
     world.admit()
-    text = exposition(world.figures.families, open_metrics=False).decode()
+    text = exposition(world.metrics.families, open_metrics=False).decode()
     for error, action in map(str.split, counted):
         labels = f'policy="p",policy_binding="p-binding",error_type="{error}",enforcement_action="{action}"'
         assert f"apiserver_validating_admission_policy_check_total{{{labels}}} 1" in text

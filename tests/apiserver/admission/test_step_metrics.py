@@ -6,7 +6,7 @@ import pytest
 
 from kajitori.api.errors import Forbidden
 from kajitori.api.kinds import core
-from kajitori.apiserver.admission.metrics import AdmissionFigures
+from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.plugin import Chain, Plugin
 from kajitori.apiserver.admission.pod_security import PodSecurity
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation
@@ -43,8 +43,8 @@ def write(operation: Operation = Operation.CREATE) -> AdmissionRequest:
     return AdmissionRequest(ANONYMOUS, operation, core.CONFIG_MAP, "default", "a", {"metadata": {"name": "a"}})
 
 
-def shown(figures: AdmissionFigures) -> dict[str, float]:
-    lines = exposition(figures.families, False).decode().splitlines()
+def shown(metrics: AdmissionMetrics) -> dict[str, float]:
+    lines = exposition(metrics.families, False).decode().splitlines()
     return {name: float(value) for name, value in (line.rsplit(" ", 1) for line in lines if line[0] != "#")}
 
 
@@ -54,8 +54,8 @@ def labels(kind: str, rejected: str = "false", operation: str = "CREATE") -> str
 
 def test_steps_and_plugins_have_upstreams_names_and_times() -> None:
     clock = VirtualClock()
-    figures = AdmissionFigures(clock.monotonic)
-    chain = Chain([Slow(clock, 0.02)], figures.steps)
+    metrics = AdmissionMetrics(clock.monotonic)
+    chain = Chain([Slow(clock, 0.02)], metrics.steps)
 
     async def scenario() -> None:
         for _ in range(3):
@@ -63,7 +63,7 @@ def test_steps_and_plugins_have_upstreams_names_and_times() -> None:
             await chain.validate(write())
 
     asyncio.run(scenario())
-    found = shown(figures)
+    found = shown(metrics)
     for kind in ("admit", "validate"):
         assert found[f"{STEP}_count{{{labels(kind)}}}"] == 3
         assert found[f"{STEP}_sum{{{labels(kind)}}}"] == pytest.approx(0.06)
@@ -73,23 +73,23 @@ def test_steps_and_plugins_have_upstreams_names_and_times() -> None:
 
 def test_timed_write_is_weighted_for_the_untimed_ones_before_it() -> None:
     clock = VirtualClock()
-    figures = AdmissionFigures(clock.monotonic)
-    chain = Chain([Slow(clock, 0.001)], figures.steps)
+    metrics = AdmissionMetrics(clock.monotonic)
+    chain = Chain([Slow(clock, 0.001)], metrics.steps)
 
     async def scenario() -> None:
         for _ in range(100):
             await chain.validate(write())
 
     asyncio.run(scenario())
-    found = shown(figures)
+    found = shown(metrics)
     assert found[f"{STEP}_count{{{labels('validate')}}}"] == 100
     assert 80 < found[f'{PLUGIN}_count{{name="Slow",{labels("validate")}}}'] <= 100
 
 
 def test_every_rejection_is_counted() -> None:
     clock = VirtualClock()
-    figures = AdmissionFigures(clock.monotonic)
-    chain = Chain([Slow(clock, 0.0), Rejecting()], figures.steps)
+    metrics = AdmissionMetrics(clock.monotonic)
+    chain = Chain([Slow(clock, 0.0), Rejecting()], metrics.steps)
 
     async def scenario() -> None:
         for _ in range(5):
@@ -97,17 +97,17 @@ def test_every_rejection_is_counted() -> None:
                 await chain.validate(write(Operation.UPDATE))
 
     asyncio.run(scenario())
-    found = shown(figures)
+    found = shown(metrics)
     assert found[f"{STEP}_count{{{labels('validate', 'true', 'UPDATE')}}}"] == 5
     assert found[f'{PLUGIN}_count{{name="Refusing",{labels("validate", "true", "UPDATE")}}}'] == 5
 
 
 def test_pod_security_evaluations_are_counted() -> None:
-    figures, objects = AdmissionFigures(VirtualClock().monotonic), FakeObjects()
+    metrics, objects = AdmissionMetrics(VirtualClock().monotonic), FakeObjects()
     labelled = {"pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/warn": "restricted"}
     objects.put(core.NAMESPACE, {"metadata": {"name": "strict", "labels": labelled}})
     objects.put(core.NAMESPACE, {"metadata": {"name": "open"}})
-    plugin = PodSecurity(objects, figures)
+    plugin = PodSecurity(objects, metrics)
 
     async def create(namespace: str, **spec: object) -> None:
         pod = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}], **spec}}
@@ -117,7 +117,7 @@ def test_pod_security_evaluations_are_counted() -> None:
     asyncio.run(create("strict"))
     with pytest.raises(Forbidden):
         asyncio.run(create("strict", hostNetwork=True))
-    found = shown(figures)
+    found = shown(metrics)
 
     def count(decision: str, level: str, mode: str) -> float:
         about = 'request_operation="create",resource="pod",subresource=""'
@@ -130,8 +130,8 @@ def test_pod_security_evaluations_are_counted() -> None:
 
 
 def test_cached_create_is_counted_without_rerunning_admission() -> None:
-    figures = AdmissionFigures(VirtualClock().monotonic)
-    chain = Chain([Rejecting()], figures.steps)  # it would reject
+    metrics = AdmissionMetrics(VirtualClock().monotonic)
+    chain = Chain([Rejecting()], metrics.steps)  # it would reject
     asyncio.run(chain.repeat(write()))
-    found = shown(figures)
+    found = shown(metrics)
     assert [found[f"{STEP}_count{{{labels(kind)}}}"] for kind in ("admit", "validate")] == [1, 1]

@@ -366,7 +366,7 @@ def test_webhooks_do_not_apply_to_webhook_configurations() -> None:
 
 
 def shown(world: World) -> str:
-    return exposition(world.around.figures.families, open_metrics=False).decode()
+    return exposition(world.around.metrics.families, open_metrics=False).decode()
 
 
 def test_answers_denials_and_failures_are_counted_under_upstreams_names() -> None:

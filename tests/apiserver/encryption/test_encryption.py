@@ -10,7 +10,7 @@ import pytest
 
 from kajitori.api.kinds import core
 from kajitori.apiserver.encryption.configuration import Encryption, read_encryption
-from kajitori.apiserver.encryption.metrics import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionMetrics
 from kajitori.apiserver.encryption.storage import EncryptedStorage
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
@@ -25,7 +25,7 @@ KEYS = {name: base64.b64encode(name.encode().ljust(32, b"-")).decode() for name 
 
 def encrypted(storage: Storage, encryption: Encryption) -> EncryptedStorage:
     clock = VirtualClock()
-    return EncryptedStorage(storage, encryption, clock, EncryptionFigures(clock))
+    return EncryptedStorage(storage, encryption, clock, EncryptionMetrics(clock))
 
 
 def configuration(folder: Path, *providers: str, resources: str = "[secrets]") -> Encryption:

@@ -19,7 +19,7 @@ from kajitori.apiserver.encryption.configuration import KmsSettings, read_encryp
 from kajitori.apiserver.encryption.envelope import Seed, packed, unpacked, wrapped
 from kajitori.apiserver.encryption.kms import KmsProvider
 from kajitori.apiserver.encryption.kms_api import api_pb2 as api
-from kajitori.apiserver.encryption.metrics import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionMetrics
 from kajitori.apiserver.encryption.plugins import kms_providers
 from kajitori.apiserver.encryption.providers import WrongKey
 from kajitori.apiserver.encryption.storage import EncryptedStorage
@@ -45,16 +45,16 @@ resources:
 class World:
     def __init__(self, folder: Path, inner: Storage | None = None, plugin: Plugin | None = None) -> None:
         self.clock = VirtualClock()
-        self.figures = EncryptionFigures(self.clock)
+        self.metrics = EncryptionMetrics(self.clock)
         self.plugin = plugin or Plugin()
         self.path = folder / "encryption.yaml"
         self.path.write_text(CONFIGURATION)
         self.inner = inner or MemoryStorage()
-        self.storage = EncryptedStorage(self.inner, self.read(), self.clock, self.figures)
+        self.storage = EncryptedStorage(self.inner, self.read(), self.clock, self.metrics)
 
     def read(self) -> Any:
         def provider(settings: KmsSettings) -> KmsProvider:
-            return KmsProvider(settings, self.plugin, self.clock, self.figures)
+            return KmsProvider(settings, self.plugin, self.clock, self.metrics)
 
         return read_encryption(self.path, provider)
 
@@ -228,11 +228,11 @@ def test_reloaded_configuration_applies_once_its_plugins_are_healthy(tmp_path: P
     run(tmp_path, scenario)
 
 
-def test_figures_have_upstreams_names(tmp_path: Path) -> None:
+def test_metrics_have_upstreams_names(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.storage.commit(Put(PLACE, b"value"))
         await w.value()
-        shown = exposition(w.figures.families(), False).decode()
+        shown = exposition(w.metrics.families(), False).decode()
         assert (
             'apiserver_storage_transformation_operations_total{resource="secrets",transformation_type="to_storage",'
             'transformer_prefix="k8s:enc:kms:v2:vault:",status="OK"} 1' in shown
@@ -336,11 +336,11 @@ def test_encryption_round_trips_over_a_real_plugin_socket(
         path.write_text(CONFIGURATION.replace("SOCKET", place))
         inner = MemoryStorage()
 
-        async def opened() -> tuple[EncryptedStorage, EncryptionFigures]:
-            figures = EncryptionFigures(clock)
-            storage = EncryptedStorage(inner, read_encryption(path, kms_providers(clock, figures)), clock, figures)
+        async def opened() -> tuple[EncryptedStorage, EncryptionMetrics]:
+            metrics = EncryptionMetrics(clock)
+            storage = EncryptedStorage(inner, read_encryption(path, kms_providers(clock, metrics)), clock, metrics)
             await storage.begin()
-            return storage, figures
+            return storage, metrics
 
         storage, _ = await opened()
         async with ControlPlane(storage=storage) as plane:
@@ -350,11 +350,11 @@ def test_encryption_round_trips_over_a_real_plugin_socket(
             assert stored is not None
             assert stored.value.startswith(b"k8s:enc:kms:v2:vault:")
             await storage.end()
-            storage, figures = await opened()
+            storage, metrics = await opened()
             record = await storage.read(PLACE)
             assert record is not None
             assert b'"Yg=="' in record.value
-            shown = exposition(figures.families(), False).decode()
+            shown = exposition(metrics.families(), False).decode()
             assert 'method_name="/v2.KeyManagementService/Decrypt",grpc_status_code="OK"' in shown
             await storage.end()
             plugin.down = ""

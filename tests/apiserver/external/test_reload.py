@@ -11,7 +11,7 @@ from kajitori.apiserver.external.reload import (
     SETTLE_S,
     Reload,
     Reloader,
-    ReloadFigures,
+    ReloadMetrics,
     server_id_hash,
 )
 from kajitori.configuration.section import BadConfiguration
@@ -52,8 +52,8 @@ class World:
         self.file = folder / "f"
         self.write(b"one")
         self.taken: list[bytes] = []
-        self.figures = ReloadFigures("authorization_config_controller", self.clock, b"one")
-        self.reload = Reload("f", (self.file,), self.take_up, self.figures)
+        self.metrics = ReloadMetrics("authorization_config_controller", self.clock, b"one")
+        self.reload = Reload("f", (self.file,), self.take_up, self.metrics)
         self.watch = Told()
         self.task = asyncio.create_task(Reloader([self.reload], self.clock, lambda *_: self.watch).run())
 
@@ -69,7 +69,7 @@ class World:
         self.taken.append(content)
 
     def shown(self) -> dict[str, str]:
-        lines = exposition(self.figures.families(), False).decode().splitlines()
+        lines = exposition(self.metrics.families(), False).decode().splitlines()
         return dict(line.rsplit(" ", 1) for line in lines if not line.startswith("#"))
 
     def count(self, status: str) -> str:

@@ -4,7 +4,7 @@ import re
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.flow.queues import QueueShape
-from kajitori.apiserver.metrics.requests import Metrics
+from kajitori.apiserver.metrics.requests import ServerMetrics
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.query import Query
@@ -99,7 +99,7 @@ def test_buckets_add_up_and_values_are_escaped():
 
 
 def test_sli_buckets_start_at_50_ms_and_count_every_request():
-    metrics = Metrics()
+    metrics = ServerMetrics()
     info = request_info("GET", "/version", Query(""))
     for duration_s in (0.001, 0.02, 0.04, 0.05, 0.2, 100):
         metrics.observe(info, None, Response(), duration_s)

@@ -1,4 +1,4 @@
-"""Metrics of the server's parts, under upstream's names and labels."""
+"""ServerMetrics of the server's parts, under upstream's names and labels."""
 
 import asyncio
 import re
@@ -10,7 +10,7 @@ from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.extension import ADMIN, Extension
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
-from kajitori.apiserver.metrics.requests import Metrics
+from kajitori.apiserver.metrics.requests import ServerMetrics
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, User, Verdict
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
@@ -21,7 +21,7 @@ from kajitori.testing.cluster import ControlPlane
 OF_MAPS = 'group="",resource="configmaps"'
 
 
-def samples(metrics: Metrics) -> dict[str, float]:
+def samples(metrics: ServerMetrics) -> dict[str, float]:
     lines = metrics.exposed()[0].decode().splitlines()
     return {name: float(value) for name, value in (line.rsplit(" ", 1) for line in lines if line[0] != "#")}
 

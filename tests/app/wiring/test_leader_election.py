@@ -10,7 +10,7 @@ from kajitori.app.wiring.leader_election import has_equals, keep_leading, lead, 
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord, write_record
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 from kajitori.testing.cluster import ControlPlane
 
 LEASE_OF_SCHEDULER = scheduler_lease("default-scheduler")
@@ -46,7 +46,7 @@ def test_one_of_two_leads_and_the_other_stands_by(tmp_path: Path) -> None:
                     acting.append(name)
                     await asyncio.Event().wait()
 
-                return asyncio.create_task(lead(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Figures()))
+                return asyncio.create_task(lead(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Metrics()))
 
             first = start("first")
             await plane.virtual.settle()
@@ -74,7 +74,7 @@ def test_a_lost_lease_ends_the_process_with_a_reason(tmp_path: Path) -> None:
                     plane.clock,
                     scheduler_lease("default-scheduler"),
                     asyncio.Event().wait,
-                    Figures(),
+                    Metrics(),
                 )
             )
             await plane.virtual.settle()
@@ -103,7 +103,7 @@ def test_component_in_a_shared_process_stands_by_after_losing_its_lease(tmp_path
         async with ControlPlane() as plane:
             options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
             leading = asyncio.create_task(
-                keep_leading(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Figures())
+                keep_leading(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Metrics())
             )
             await plane.virtual.settle()
             lease = await plane.client.get(LEASE, "kube-scheduler", "kube-system")
@@ -127,7 +127,7 @@ def test_single_instance_writes_no_lease(tmp_path: Path) -> None:
                 acted.set()
 
             options = ComponentOptions(data_dir=tmp_path, leader_elect=False)
-            await lead(options, plane.client, plane.clock, scheduler_lease("any"), act, Figures())
+            await lead(options, plane.client, plane.clock, scheduler_lease("any"), act, Metrics())
             assert acted.is_set()
             assert not (await plane.client.list(LEASE)).items
 

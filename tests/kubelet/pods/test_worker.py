@@ -488,7 +488,7 @@ def test_start_latency_metrics_have_upstreams_names():
                 "huge", containers=[{"name": "main", "image": "app:1", "resources": {"requests": {"cpu": "9999"}}}]
             )
         )
-        text = exposition(node.kubelet.figures.families(), open_metrics=False).decode()
+        text = exposition(node.kubelet.metrics.families(), open_metrics=False).decode()
         mounted = 'volume_plugin="kubernetes.io/empty-dir",operation_name="volume_mount",status="success"'
         for line in (
             f'storage_operation_duration_seconds_count{{{mounted},migrated="false"}} 1',
@@ -508,10 +508,10 @@ def test_container_terminations_are_counted_once():
         node.runtime.exit(node.runtime.running("main").id, 139)
         await node.advance(30)
         await node.stop()
-        ends = node.kubelet.figures.terminated_containers
+        ends = node.kubelet.metrics.terminated_containers
         await node.start()
         assert list(ends.family.read()) == [({"container_type": "container", "exit_code": "139", "reason": "Error"}, 1)]
-        assert list(node.kubelet.figures.terminated_containers.family.read()) == []
+        assert list(node.kubelet.metrics.terminated_containers.family.read()) == []
 
     scenario(steps)
 

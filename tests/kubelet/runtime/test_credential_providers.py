@@ -14,7 +14,7 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.puller import Images
-from kajitori.kubelet.metrics import AgentFigures
+from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.object_source import Token
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.credential_provider_config import read_providers
@@ -63,8 +63,8 @@ class Cloud:
     def asked(self) -> list[Object]:
         return [json.loads(line) for line in self._asked.read_text().splitlines()] if self._asked.exists() else []
 
-    def providers(self, clock: VirtualClock, figures: AgentFigures | None = None) -> CredentialProviders:
-        return CredentialProviders(clock, Accounts(), self.file, self.programs, figures)
+    def providers(self, clock: VirtualClock, metrics: AgentMetrics | None = None) -> CredentialProviders:
+        return CredentialProviders(clock, Accounts(), self.file, self.programs, metrics)
 
 
 def test_credentials_are_cached_by_the_responses_duration_and_key_type(tmp_path: Path) -> None:
@@ -151,7 +151,7 @@ def test_a_mistake_in_the_configuration_is_named(tmp_path: Path, provider: Objec
 
 def test_registry_gets_the_providers_credentials(tmp_path: Path) -> None:
     async def main() -> None:
-        cloud, clock, figures = Cloud(tmp_path), VirtualClock(), AgentFigures()
+        cloud, clock, metrics = Cloud(tmp_path), VirtualClock(), AgentMetrics()
         runtime = FakeRuntime(clock)
         config = KubeletConfig(
             node_name="n",
@@ -161,10 +161,10 @@ def test_registry_gets_the_providers_credentials(tmp_path: Path) -> None:
             credential_providers=cloud.file,
             credential_programs=cloud.programs,
         )
-        images = Images(runtime, clock, Accounts(), config, figures)
+        images = Images(runtime, clock, Accounts(), config, metrics)
         await images.ensure(POD, f"{IMAGE}:1", "", lambda type_, reason, message: None)
         assert runtime.done("pull_image") == [(f"{IMAGE}:1", "ann")]
-        told = {family.name: family for family in figures.families()}
+        told = {family.name: family for family in metrics.families()}
         assert [labels for labels, _ in told["kubelet_credential_provider_plugin_duration"].read()] == [
             {"plugin_name": "cloud"}
         ]

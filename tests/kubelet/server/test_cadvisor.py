@@ -1,4 +1,4 @@
-"""The figures of cgroups under cAdvisor's names, from file trees of both versions."""
+"""The metrics of cgroups under cAdvisor's names, from file trees of both versions."""
 
 import pytest
 
@@ -59,7 +59,7 @@ def tree(root, files, group):
 @pytest.mark.parametrize("files", [FIRST, SECOND], ids=["cgroup v1", "cgroup v2"])
 def test_cgroup_v1_and_v2_give_the_same_metrics(tmp_path, files):
     tree(tmp_path, files, "n/pod/c")
-    found = list(CgroupFiles(tmp_path).figures("/n/pod/c"))
+    found = list(CgroupFiles(tmp_path).metrics("/n/pod/c"))
     values = {name: value for name, labels, value in found if not labels}
     assert SAME.items() <= values.items()
     assert {labels["device"]: value for name, labels, value in found if name == "fs_writes_bytes_total"} == {
@@ -82,7 +82,7 @@ def test_pressure_and_swap_are_reported_if_the_kernel_supports_them(tmp_path):
 
 def test_removed_cgroup_yields_no_metrics(tmp_path):
     tree(tmp_path, FIRST, "n")
-    assert list(CgroupFiles(tmp_path).figures("/gone")) == []
+    assert list(CgroupFiles(tmp_path).metrics("/gone")) == []
 
 
 def test_every_series_has_pod_and_container_labels(tmp_path):

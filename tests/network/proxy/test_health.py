@@ -9,11 +9,11 @@ import pytest
 
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 from kajitori.kit.http_messages import Answer, Request
 from kajitori.network.proxy.health import LATE_AFTER_S, ProxyHealth
 from kajitori.network.proxy.health_checks import _CheckPort
-from kajitori.network.proxy.metrics import ProxyFigures
+from kajitori.network.proxy.metrics import ProxyMetrics
 from kajitori.network.proxy.rules import health_check_port
 
 ASKED = Request("GET", "/healthz", {})
@@ -22,8 +22,8 @@ LEAVING = {"metadata": {"name": "one"}, "spec": {"taints": [{"key": "ToBeDeleted
 
 
 def ask(health: ProxyHealth, *, of_node: bool) -> Answer:
-    figures = ProxyFigures(VirtualClock())
-    return asyncio.run(health.page(figures.healthz, of_node=of_node)(ASKED))  # type: ignore[arg-type]
+    metrics = ProxyMetrics(VirtualClock())
+    return asyncio.run(health.page(metrics.healthz, of_node=of_node)(ASKED))  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(("node", "healthz"), [(NODE, 200), (LEAVING, 503), (None, 503)])
@@ -67,11 +67,11 @@ def test_only_local_policy_services_have_a_health_check_port(policy: str, port: 
     assert health_check_port({"spec": spec}) == port
 
 
-def test_figures_have_kube_proxys_names() -> None:
-    figures, all_figures = ProxyFigures(VirtualClock()), Figures()
-    figures.register(all_figures)
-    figures.synced(0.01)
-    figures.service_changes += 3
-    text = all_figures.exposed()[0].decode()
+def test_metrics_have_kube_proxys_names() -> None:
+    metrics, all_metrics = ProxyMetrics(VirtualClock()), Metrics()
+    metrics.register(all_metrics)
+    metrics.synced(0.01)
+    metrics.service_changes += 3
+    text = all_metrics.exposed()[0].decode()
     assert 'kubeproxy_sync_proxy_rules_duration_seconds_count{ip_family="IPv4"} 1' in text
     assert "kubeproxy_sync_proxy_rules_service_changes_total 3" in text

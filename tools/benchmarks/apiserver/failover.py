@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from tools.benchmarks.lib.ha_cluster import SERVERS, several_servers
 from tools.harness.cluster import ROOT
-from tools.harness.measured_cluster import Figure
+from tools.harness.measured_cluster import Measurement
 
 if TYPE_CHECKING:
     from tools.harness.machines import Laboratory, Machine
@@ -69,12 +69,12 @@ class Answers:
         return max((after - before for before, after in pairwise(self.times_s[since:])), default=float("inf"))
 
 
-def measure_failover(rounds: int) -> Iterator[Figure]:
+def measure_failover(rounds: int) -> Iterator[Measurement]:
     with several_servers(workers=1) as lab:
         yield from measure(lab, rounds)
 
 
-def measure(lab: "Laboratory", rounds: int) -> Iterator[Figure]:
+def measure(lab: "Laboratory", rounds: int) -> Iterator[Measurement]:
     """Figures of a laboratory whose machines a1, a2 and a3 are servers, and a4 is a worker."""
     worker = lab["a4"]
     worker.run("tee", _KUBECONFIG, stdin=lab["a1"].run("cat", f"{_DATA}/kubeconfig").stdout)
@@ -95,8 +95,10 @@ def measure(lab: "Laboratory", rounds: int) -> Iterator[Figure]:
                     pause.wait(WATCHED_S)
                     stops.append(answers.longest_s(since - 1))
                     fault.end(server)
-                yield Figure(f"writes stand still when {fault.name} (p50)", statistics.median(stops), "s", fault.goal_s)
-                yield Figure(f"writes stand still when {fault.name} (max)", max(stops), "s", fault.goal_s)
+                yield Measurement(
+                    f"writes stand still when {fault.name} (p50)", statistics.median(stops), "s", fault.goal_s
+                )
+                yield Measurement(f"writes stand still when {fault.name} (max)", max(stops), "s", fault.goal_s)
         finally:
             client.kill()
 

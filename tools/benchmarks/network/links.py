@@ -28,7 +28,7 @@ from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig
 from kajitori.testing.cluster import ControlPlane
-from tools.harness.measured_cluster import Figure
+from tools.harness.measured_cluster import Measurement
 
 PREFIX = "kajitori-bench-"
 ROUTER = f"{PREFIX}router"
@@ -189,7 +189,7 @@ def ask(netns: str, *question: str) -> float:
     return float(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
 
 
-def measure_links(rounds: int) -> Iterator[Figure]:
+def measure_links(rounds: int) -> Iterator[Measurement]:
     """The best of many short tries counts, as other work on this machine only slows them. A link without a limit is as
     fast as the processor copies bytes, and shows what the way to a pod costs it."""
     with tempfile.TemporaryDirectory() as folder, machines(Path(folder)):
@@ -198,15 +198,15 @@ def measure_links(rounds: int) -> Iterator[Figure]:
             (MACHINES[2], "behind a router (VXLAN)", 30.0, 50.0),
         ):
             bare_us, pods_us = measure("echo", machine, rounds, min)
-            yield Figure(f"machines {way}: {bare_us:.0f} us to an answer; pods", pods_us, "us", 2 * bare_us)
+            yield Measurement(f"machines {way}: {bare_us:.0f} us to an answer; pods", pods_us, "us", 2 * bare_us)
             yield throughput(f"{way}, no limit", machine, rounds, lost_unlimited)
             with limited_link():
                 yield throughput(f"{way}, {LINK}", machine, rounds, lost)
 
 
-def throughput(way: str, machine: Machine, rounds: int, goal: float) -> Figure:
+def throughput(way: str, machine: Machine, rounds: int, goal: float) -> Measurement:
     bare, pods = measure("send", machine, rounds, max)
-    return Figure(f"machines {way}: {bare:.1f} Gbit/s; pods: {pods:.1f}; lost", 100 * (1 - pods / bare), "%", goal)
+    return Measurement(f"machines {way}: {bare:.1f} Gbit/s; pods: {pods:.1f}; lost", 100 * (1 - pods / bare), "%", goal)
 
 
 def measure(kind: str, machine: Machine, rounds: int, best: Callable[[Iterable[float]], float]) -> tuple[float, float]:

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from tools.harness.cluster import ROOT
-from tools.harness.measured_cluster import Cluster, Figure, running
+from tools.harness.measured_cluster import Cluster, Measurement, running
 
 
 def _round(cluster: Cluster, source: Path, number: int) -> tuple[float, float]:
@@ -32,4 +32,4 @@ def main() -> None:
         cluster.run("kajitori", "image", "build", str(source / "image.toml"), "--load")
         _, *times = (_round(cluster, source, number) for number in range(rounds + 1))
     for index, name in enumerate(("changed file -> image loaded (median)", "changed file -> pod Ready (median)")):
-        print(Figure(name, statistics.median(pair[index] for pair in times), "s", 5.0).row())
+        print(Measurement(name, statistics.median(pair[index] for pair in times), "s", 5.0).row())

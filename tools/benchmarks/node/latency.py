@@ -8,7 +8,7 @@ from kajitori.api.kinds.core import POD
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
-from tools.harness.measured_cluster import Cluster, Figure, cpu_s, proportional_mb, running
+from tools.harness.measured_cluster import Cluster, Measurement, cpu_s, proportional_mb, running
 
 CPU_S = 30.0
 POD_LIMIT_S = 60.0
@@ -18,23 +18,23 @@ SPEC = {
 }
 
 
-def measure_start(rounds: int) -> list[Figure]:
+def measure_start(rounds: int) -> list[Measurement]:
     starts = []
     for _ in range(rounds):
         with running(()) as (_, ready):
             starts.append(ready)
     return [
-        Figure("up: API ready (median)", statistics.median(s["apiserver"] for s in starts), "s", 1.0),
-        Figure("up: node Ready (median)", statistics.median(s["node-1"] for s in starts), "s", 5.0),
+        Measurement("up: API ready (median)", statistics.median(s["apiserver"] for s in starts), "s", 1.0),
+        Measurement("up: node Ready (median)", statistics.median(s["node-1"] for s in starts), "s", 5.0),
     ]
 
 
-def measure_pods(cluster: Cluster, count: int) -> list[Figure]:
+def measure_pods(cluster: Cluster, count: int) -> list[Measurement]:
     """The time from the create request until a watch shows Running, for one pod at a time, with the image present."""
     seconds = asyncio.run(_time_pods(cluster, count))
     return [
-        Figure("pod created -> Running (p50)", statistics.median(seconds), "s", 0.3),
-        Figure("pod created -> Running (max)", max(seconds), "s", 1.0),
+        Measurement("pod created -> Running (p50)", statistics.median(seconds), "s", 0.3),
+        Measurement("pod created -> Running (max)", max(seconds), "s", 1.0),
     ]
 
 
@@ -57,7 +57,7 @@ async def _time_pod(client: HttpClient, name: str) -> float:
     raise RuntimeError(f"the watch of pod {name} ended before the pod ran")
 
 
-def measure_idle(cluster: Cluster, idle_s: float) -> list[Figure]:
+def measure_idle(cluster: Cluster, idle_s: float) -> list[Measurement]:
     """Memory and CPU of all Python processes after `idle_s` in which nothing happened."""
     pids = cluster.pids()
     time.sleep(max(idle_s - CPU_S, 0.0))
@@ -65,6 +65,8 @@ def measure_idle(cluster: Cluster, idle_s: float) -> list[Figure]:
     time.sleep(min(idle_s, CPU_S))
     share = 100 * (sum(map(cpu_s, pids)) - before) / (time.perf_counter() - began)
     return [
-        Figure(f"idle for {idle_s:.0f} s: PSS of all Python processes", sum(map(proportional_mb, pids)), "MB", 150.0),
-        Figure(f"idle: CPU over the last {min(idle_s, CPU_S):.0f} s", share, "%", 2.0),
+        Measurement(
+            f"idle for {idle_s:.0f} s: PSS of all Python processes", sum(map(proportional_mb, pids)), "MB", 150.0
+        ),
+        Measurement(f"idle: CPU over the last {min(idle_s, CPU_S):.0f} s", share, "%", 2.0),
     ]

@@ -94,7 +94,7 @@ def default_plugins(
             TaintNodesByCondition(),
             AlwaysPullImages(),
             *images,
-            PodSecurity(objects, around.figures, settings.pod_security),
+            PodSecurity(objects, around.metrics, settings.pod_security),
             PodNodeSelector(objects, settings.node_selectors),
             Priority(objects),
             DefaultTolerationSeconds(settings.not_ready_s, settings.unreachable_s),
@@ -122,6 +122,6 @@ def default_plugins(
             ResourceQuota(objects, ledger),
             AlwaysDeny(),
         ],
-        around.figures.steps,
+        around.metrics.steps,
         _OFF,
     )

@@ -9,7 +9,7 @@ from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.matching import is_namespace, namespace_of_request
-from kajitori.apiserver.admission.metrics import AdmissionFigures
+from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.versions import Versions, shown_in
 from kajitori.apiserver.admission.webhook_review import admission_request
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Authorizer, Objects, Operation
@@ -27,10 +27,10 @@ class AdmissionDependencies:
     versions: Versions
     clock: Clock
     worker_group: WorkerGroup | None = None
-    figures: AdmissionFigures = field(init=False)
+    metrics: AdmissionMetrics = field(init=False)
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "figures", AdmissionFigures(self.clock.monotonic))
+        object.__setattr__(self, "metrics", AdmissionMetrics(self.clock.monotonic))
 
 
 @dataclass(slots=True)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from kajitori.apiserver.admission.plugin import name_of_plugin
-from kajitori.apiserver.admission.step_metrics import StepFigures
+from kajitori.apiserver.admission.step_metrics import StepMetrics
 from kajitori.kit.exposition import Family
 from kajitori.kit.series import Counter, Histogram
 
@@ -29,10 +29,10 @@ class CallLabels(NamedTuple):
     operation: str
 
 
-class AdmissionFigures:
+class AdmissionMetrics:
     def __init__(self, now_s: Callable[[], float]) -> None:
         """`now_s` is a monotonic clock."""
-        self.steps = StepFigures(now_s, name_of_plugin)
+        self.steps = StepMetrics(now_s, name_of_plugin)
         self._durations = Histogram(
             f"{_WEBHOOK}admission_duration_seconds",
             "Admission webhook latency.",

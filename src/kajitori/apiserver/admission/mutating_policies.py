@@ -125,7 +125,7 @@ class _Turn:
             self.fail(evaluation, str(error), "Invalid")
             return
         finally:
-            around.figures.mutated(evaluation.policy.name, bound, error_type, around.clock.monotonic() - began_s)
+            around.metrics.mutated(evaluation.policy.name, bound, error_type, around.clock.monotonic() - began_s)
         await self._take(inputs, changed)
         await self.matching.inputs(evaluation, fresh=True)
         self.mutated = True

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from kajitori.api.errors import Forbidden, StatusError
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.step_metrics import StepFigures
+from kajitori.apiserver.admission.step_metrics import StepMetrics
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 from kajitori.configuration.section import BadConfiguration
 
@@ -106,19 +106,19 @@ class Chain(Plugin):
     enabled."""
 
     def __init__(
-        self, plugins: Sequence[Plugin], figures: StepFigures | None = None, off: Collection[str] = ()
+        self, plugins: Sequence[Plugin], metrics: StepMetrics | None = None, off: Collection[str] = ()
     ) -> None:
         self._offered = tuple(plugins)
         self._off = frozenset(off)
         self._plugins = tuple(plugin for plugin in plugins if name_of_plugin(plugin) not in off)
-        self._figures = figures
+        self._metrics = metrics
         self._by_kind: dict[tuple[str, str, bool], _ApplicablePlugins] = {}
 
     async def mutate(self, request: AdmissionRequest) -> None:
-        plugins, figures = self._for(request).mutating, self._figures
-        if figures is None:
+        plugins, metrics = self._for(request).mutating, self._metrics
+        if metrics is None:
             return await run_mutating(plugins, request)
-        step, began_s = figures.step("admit", request.operation._value_), figures.now_s()
+        step, began_s = metrics.step("admit", request.operation._value_), metrics.now_s()
         plugin: Plugin = self
         try:
             if (timer := step.timer(began_s)) is None:
@@ -132,17 +132,17 @@ class Chain(Plugin):
                 for plugin in plugins:
                     await plugin.mutate(request)
         except StatusError:
-            step.rejected(plugin, figures.now_s() - began_s)
+            step.rejected(plugin, metrics.now_s() - began_s)
             raise
-        step.passed(figures.now_s() - began_s)
+        step.passed(metrics.now_s() - began_s)
 
     async def validate(self, request: AdmissionRequest) -> None:
-        plugins, figures = self._for(request).validating, self._figures
-        if figures is None:
+        plugins, metrics = self._for(request).validating, self._metrics
+        if metrics is None:
             for each in plugins:
                 await each.validate(request)
             return
-        step, began_s = figures.step("validate", request.operation._value_), figures.now_s()
+        step, began_s = metrics.step("validate", request.operation._value_), metrics.now_s()
         plugin: Plugin = self
         try:
             if (timer := step.timer(began_s)) is None:
@@ -153,9 +153,9 @@ class Chain(Plugin):
                     await plugin.validate(request)
                     timer.passed(plugin)
         except StatusError:
-            step.rejected(plugin, figures.now_s() - began_s)
+            step.rejected(plugin, metrics.now_s() - began_s)
             raise
-        step.passed(figures.now_s() - began_s)
+        step.passed(metrics.now_s() - began_s)
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         concerned, kinds = self._for(request), set[Resource]()
@@ -169,18 +169,18 @@ class Chain(Plugin):
 
     async def repeat(self, request: AdmissionRequest) -> None:
         """Admits an equal request once more (see `rests_on`). `request.object` is the outcome of the first."""
-        figures = self._figures
-        began_s = figures.now_s() if figures is not None else 0.0
+        metrics = self._metrics
+        began_s = metrics.now_s() if metrics is not None else 0.0
         for plugin in self._for(request).judging_copies:
             try:
                 await plugin.validate(request)
             except StatusError:
-                if figures is not None:
-                    figures.step("validate", request.operation._value_).rejected(plugin, figures.now_s() - began_s)
+                if metrics is not None:
+                    metrics.step("validate", request.operation._value_).rejected(plugin, metrics.now_s() - began_s)
                 raise
-        if figures is not None:
-            figures.step("admit", request.operation._value_).repeated(0.0)
-            figures.step("validate", request.operation._value_).repeated(figures.now_s() - began_s)
+        if metrics is not None:
+            metrics.step("admit", request.operation._value_).repeated(0.0)
+            metrics.step("validate", request.operation._value_).repeated(metrics.now_s() - began_s)
 
     @property
     def by_users(self) -> list[Configured]:
@@ -207,7 +207,7 @@ class Chain(Plugin):
             raise BadConfiguration(
                 f"--disable-admission-plugins {name}: is also enabled; remove it from one of the two options"
             )
-        return Chain([*self._offered, *more], self._figures, (self._off - {*on}) | {*off})
+        return Chain([*self._offered, *more], self._metrics, (self._off - {*on}) | {*off})
 
     def _for(self, request: AdmissionRequest) -> _ApplicablePlugins:
         resource, is_status = request.resource, request.subresource == "status"

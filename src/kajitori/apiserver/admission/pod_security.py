@@ -7,7 +7,7 @@ from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
-from kajitori.apiserver.admission.metrics import AdmissionFigures
+from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, rejection, subject
 from kajitori.apiserver.admission.plugin_settings import PodSecuritySettings
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, LATEST, PRIVILEGED, RESTRICTED, violations
@@ -34,10 +34,10 @@ class PodSecurity(Plugin):
     judges_copies = True
 
     def __init__(
-        self, objects: Objects, figures: AdmissionFigures | None = None, settings: PodSecuritySettings | None = None
+        self, objects: Objects, metrics: AdmissionMetrics | None = None, settings: PodSecuritySettings | None = None
     ) -> None:
         self._objects = objects
-        self._figures = figures
+        self._metrics = metrics
         self._settings = settings or PodSecuritySettings()
         self._policies: BoundedCache[str, tuple[Object, Policy]] = BoundedCache(_POLICIES_MAX)
         """The policies of namespaces with the objects that they were read from."""
@@ -76,9 +76,9 @@ class PodSecurity(Plugin):
         request.annotations[f"{_LABEL}enforce-policy"] = ":".join(policy.get("enforce", _ALLOWED["enforce"]))
         for mode, (level, version) in (policy or _ALLOWED).items():
             found = violations(level, pod["metadata"], pod["spec"], minor_of(version)) if policy else ()
-            if self._figures is not None and (found or mode == "enforce"):
+            if self._metrics is not None and (found or mode == "enforce"):
                 decision = "deny" if found else "allow"
-                self._figures.count_evaluation(decision, level, version, mode, request.operation, request.subresource)
+                self._metrics.count_evaluation(decision, level, version, mode, request.operation, request.subresource)
             if not found:
                 continue
             text = f'PodSecurity "{level}:{version}": {", ".join(map(str, found))}'

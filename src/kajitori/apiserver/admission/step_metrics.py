@@ -17,7 +17,7 @@ _TIMED_EVERY_S = 0.02
 _PREFIX = "apiserver_admission_"
 
 
-class StepFigures:
+class StepMetrics:
     def __init__(self, now_s: Callable[[], float], name_of: Callable[[Any], str]) -> None:
         """`now_s` is a monotonic clock; `name_of` returns upstream's name of a plugin."""
         self.now_s = now_s
@@ -60,16 +60,16 @@ class StepFigures:
 class Step:
     """The metrics of all writes with one operation, in one step."""
 
-    __slots__ = ("_figures", "_passed", "_stands_for", "_timed_s", "counts", "kind", "operation", "sums_s")
+    __slots__ = ("_metrics", "_passed", "_stands_for", "_timed_s", "counts", "kind", "operation", "sums_s")
 
-    def __init__(self, figures: StepFigures, kind: str, operation: str) -> None:
-        self._figures = figures
+    def __init__(self, metrics: StepMetrics, kind: str, operation: str) -> None:
+        self._metrics = metrics
         self.kind = kind
         self.operation = operation
         self.counts = {rejected: [0] * (len(_BUCKETS_S) + 1) for rejected in ("false", "true")}
         self.sums_s = {"false": 0.0, "true": 0.0}
         self._passed = self.counts["false"]
-        self._timed_s = figures.now_s() - _TIMED_EVERY_S
+        self._timed_s = metrics.now_s() - _TIMED_EVERY_S
         self._stands_for = 0
 
     def timer(self, began_s: float) -> "PluginTimer | None":
@@ -78,7 +78,7 @@ class Step:
         if began_s - self._timed_s < _TIMED_EVERY_S:
             return None
         stands_for, self._stands_for, self._timed_s = self._stands_for, 0, began_s
-        return PluginTimer(self._figures, self, began_s, stands_for)
+        return PluginTimer(self._metrics, self, began_s, stands_for)
 
     def passed(self, duration_s: float) -> None:
         self._passed[0 if duration_s <= _BUCKETS_S[0] else bisect_left(_BUCKETS_S, duration_s)] += 1
@@ -92,19 +92,19 @@ class Step:
     def rejected(self, plugin: object, duration_s: float) -> None:
         self.counts["true"][bisect_left(_BUCKETS_S, duration_s)] += 1
         self.sums_s["true"] += duration_s
-        self._figures.plugin(plugin, self, "true", duration_s, 1)
+        self._metrics.plugin(plugin, self, "true", duration_s, 1)
 
 
 class PluginTimer:
     """Times the plugins of one sampled write."""
 
-    def __init__(self, figures: StepFigures, step: Step, began_s: float, stands_for: int) -> None:
-        self._figures = figures
+    def __init__(self, metrics: StepMetrics, step: Step, began_s: float, stands_for: int) -> None:
+        self._metrics = metrics
         self._step = step
         self._last_s = began_s
         self._stands_for = stands_for
 
     def passed(self, plugin: object) -> None:
-        now_s = self._figures.now_s()
-        self._figures.plugin(plugin, self._step, "false", now_s - self._last_s, self._stands_for)
+        now_s = self._metrics.now_s()
+        self._metrics.plugin(plugin, self._step, "false", now_s - self._last_s, self._stands_for)
         self._last_s = now_s

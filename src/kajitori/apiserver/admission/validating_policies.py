@@ -8,7 +8,7 @@ import orjson
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import admissionregistration
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
-from kajitori.apiserver.admission.metrics import AdmissionFigures
+from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.plugin import Configured, RestsOn, rejection
 from kajitori.apiserver.admission.policy_matching import Matching, PolicyEvaluation
 from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
@@ -47,7 +47,7 @@ class ValidatingPolicies(Configured):
         """Evaluates all policies, even after a denial, because some only warn or add annotations."""
         if not self._source.bound or is_outside(request):
             return
-        answer = _Answer(request, self._around.figures)
+        answer = _Answer(request, self._around.metrics)
         matching: Matching[ValidationRules] = Matching(self._around, request)
         async for evaluation in matching.evaluations(self._source):
             if evaluation.error:
@@ -74,9 +74,9 @@ class ValidatingPolicies(Configured):
 class _Answer:
     """Collects the results of all policies for one request. The client gets the first denial."""
 
-    def __init__(self, request: AdmissionRequest, figures: AdmissionFigures) -> None:
+    def __init__(self, request: AdmissionRequest, metrics: AdmissionMetrics) -> None:
         self._request = request
-        self._figures = figures
+        self._metrics = metrics
         self._rejection: tuple[str, str] | None = None
         self._notes: dict[str, list[str]] = {}
 
@@ -93,7 +93,7 @@ class _Answer:
             evaluation.binding.spec["validationActions"],
         )
         for action in actions:
-            self._figures.checked(policy, binding.name, decision.error, action.lower())
+            self._metrics.checked(policy, binding.name, decision.error, action.lower())
             if action == "Deny":
                 self.reject(evaluation, decision.message, decision.reason)
             elif action == "Warn":
@@ -111,7 +111,7 @@ class _Answer:
 
     def forgiven(self, evaluation: "PolicyEvaluation[ValidationRules]", error: str) -> None:
         assert evaluation.binding is not None
-        self._figures.checked(evaluation.policy.name, evaluation.binding.name, error, "allow")
+        self._metrics.checked(evaluation.policy.name, evaluation.binding.name, error, "allow")
 
     def reject(self, evaluation: "PolicyEvaluation[ValidationRules]", why: str, reason: str = "") -> None:
         if self._rejection is None:

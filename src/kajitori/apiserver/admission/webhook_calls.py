@@ -73,25 +73,25 @@ class Answer:
 
 async def ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: Deadline, *, mutating: bool) -> Answer:
     """Calls the webhook. Raises StatusError for a denial, and WebhookCallError if there is no usable response."""
-    figures, clock, asked = inputs.around.figures, inputs.around.clock, asked_of(hook, inputs, mutating=mutating)
+    metrics, clock, asked = inputs.around.metrics, inputs.around.clock, asked_of(hook, inputs, mutating=mutating)
     if inputs.request.dry_run and hook.has_side_effects:
-        figures.rejected(asked, INTERNAL, 0)
+        metrics.rejected(asked, INTERNAL, 0)
         raise BadRequest(f'admission webhook "{hook.name}" does not support dry run')
     began_s = clock.monotonic()
     try:
         answer = await _ask(hook, inputs, caller, deadline, mutating=mutating)
     except WebhookCallError:
-        figures.answered(asked, clock.monotonic() - began_s, _UNAVAILABLE, rejected=not hook.may_fail)
+        metrics.answered(asked, clock.monotonic() - began_s, _UNAVAILABLE, rejected=not hook.may_fail)
         if hook.may_fail:
-            figures.failed_open(asked)
+            metrics.failed_open(asked)
         else:
-            figures.rejected(asked, UNANSWERED, _UNAVAILABLE)
+            metrics.rejected(asked, UNANSWERED, _UNAVAILABLE)
         raise
     except StatusError as denied:
-        figures.answered(asked, clock.monotonic() - began_s, denied.status_code, rejected=True)
-        figures.rejected(asked, DENIED, denied.status_code)
+        metrics.answered(asked, clock.monotonic() - began_s, denied.status_code, rejected=True)
+        metrics.rejected(asked, DENIED, denied.status_code)
         raise
-    figures.answered(asked, clock.monotonic() - began_s, 200, rejected=False)
+    metrics.answered(asked, clock.monotonic() - began_s, 200, rejected=False)
     return answer
 
 

@@ -148,7 +148,7 @@ class MutatingWebhooks(_Webhooks):
         try:
             patched = await self._patched(inputs, inputs.object, answer.patch)
         except StatusError:
-            self._around.figures.rejected(asked_of(hook, inputs, mutating=True), INTERNAL, 0)
+            self._around.metrics.rejected(asked_of(hook, inputs, mutating=True), INTERNAL, 0)
             raise
         before = state_of(request.object)
         noted = {"configuration": hook.configuration, "webhook": hook.name, "patch": answer.patch}

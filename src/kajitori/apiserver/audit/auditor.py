@@ -14,7 +14,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.audit.event import EventData, Stage, tells
 from kajitori.apiserver.audit.policy import COMPLETE, PANIC, RECEIVED, STARTED, Decision, Level, Policy
 from kajitori.apiserver.audit.sinks import Entry, Sink
-from kajitori.apiserver.metrics.requests import Metrics
+from kajitori.apiserver.metrics.requests import ServerMetrics
 from kajitori.apiserver.requests.info import RequestInfo, attributes_of, is_long_running
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.apiserver.requests.query import Query
@@ -62,7 +62,7 @@ class Auditor:
             kept = sink.put(entry) and kept
         return kept
 
-    def measure(self, metrics: Metrics) -> None:
+    def measure(self, metrics: ServerMetrics) -> None:
         """Adds the counters, under upstream's names."""
         events, rejected = (
             "Audit events sent to the backends.",

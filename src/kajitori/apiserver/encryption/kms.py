@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from kajitori.apiserver.encryption.configuration import KmsSettings
 from kajitori.apiserver.encryption.envelope import EncryptedSeed, Seed, key_id_fault, packed, unpacked
 from kajitori.apiserver.encryption.kms_service import Plugin, PluginFailed
-from kajitori.apiserver.encryption.metrics import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionMetrics
 from kajitori.apiserver.encryption.providers import EncryptionUnavailable, Locked, WrongKey
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
@@ -42,13 +42,13 @@ class _Current:
 class KmsProvider:
     """Call `begin` before the first use, and `close` after the last."""
 
-    def __init__(self, settings: KmsSettings, plugin: Plugin, clock: Clock, figures: EncryptionFigures) -> None:
+    def __init__(self, settings: KmsSettings, plugin: Plugin, clock: Clock, metrics: EncryptionMetrics) -> None:
         self.name = settings.name
         self.prefix = settings.prefix
         self.on_rotated: Callable[[], None] = lambda: None
         """Called when the plugin's key changes, so that stored values become outdated."""
         self._clock = clock
-        self._figures = figures
+        self._metrics = metrics
         self._plugin = plugin
         self._current: _Current | None = None
         self._version = ""
@@ -72,7 +72,7 @@ class KmsProvider:
                 f"the KMS plugin {self.name} has not confirmed its key for {WRITES_FOR_S:.0f} s: {self._trouble}: "
                 "check the plugin"
             )
-        self._figures.key_used("to_storage", self.name, current.wrap.key_id)
+        self._metrics.key_used("to_storage", self.name, current.wrap.key_id)
         return packed(current.wrap, current.seed.seal(value, place))
 
     def open(self, sealed: bytes, place: bytes) -> bytes:
@@ -80,7 +80,7 @@ class KmsProvider:
         seed = self._seeds.get(wrap)
         if seed is None:
             raise Locked(lambda: self._unlock(wrap))
-        self._figures.key_used("from_storage", self.name, wrap.key_id)
+        self._metrics.key_used("from_storage", self.name, wrap.key_id)
         return seed.open(data, place)
 
     def is_current(self, sealed: bytes) -> bool:
@@ -107,7 +107,7 @@ class KmsProvider:
             done.exception()  # if all callers were cancelled, nobody else retrieves the exception
 
     async def _decrypt(self, wrap: EncryptedSeed) -> None:
-        self._figures.missed()
+        self._metrics.missed()
         try:
             secret = await self._plugin.decrypt(wrap)
         except PluginFailed as error:
@@ -116,7 +116,7 @@ class KmsProvider:
 
     def _keep(self, wrap: EncryptedSeed, seed: Seed) -> None:
         self._seeds[wrap] = seed
-        self._figures.seeds(self.name, len(self._seeds))
+        self._metrics.seeds(self.name, len(self._seeds))
 
     # The plugin's health
 
@@ -166,9 +166,9 @@ class KmsProvider:
             raise PluginFailed(f"it implements API version {status.version!r}, but {wanted!r} is required")
         self._version = status.version
         if fault := key_id_fault(status.key_id):
-            self._figures.invalid_key_id(self.name, "too_long" if status.key_id else "empty")
+            self._metrics.invalid_key_id(self.name, "too_long" if status.key_id else "empty")
             raise PluginFailed(fault)
-        self._figures.record_key_id(self.name, status.key_id)
+        self._metrics.record_key_id(self.name, status.key_id)
         await self._write_with(status.key_id)
         if status.healthz != "ok":
             raise PluginFailed(f"it reports that it is unhealthy: {status.healthz[:200]}")
@@ -183,13 +183,13 @@ class KmsProvider:
         try:
             wrap = await self._plugin.encrypt(secret)
         except PluginFailed:
-            self._figures.seed_failed()
+            self._metrics.seed_failed()
             raise
         if fault := wrap.fault():
             raise PluginFailed(f"it encrypted a seed, but {fault}")
         if wrap.key_id != key_id:
             raise PluginFailed("it encrypted a seed with a key other than its current one")
-        self._figures.seed_made(self._clock.monotonic() - began_s)
+        self._metrics.seed_made(self._clock.monotonic() - began_s)
         seed = Seed(secret)
         self._keep(wrap, seed)
         self._current = _Current(seed, wrap, until_s)

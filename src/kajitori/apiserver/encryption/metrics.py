@@ -18,7 +18,7 @@ def _doubling(first: float, count: int) -> tuple[float, ...]:
     return tuple(first * 2**power for power in range(count))
 
 
-class EncryptionFigures:
+class EncryptionMetrics:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._server = server_id_hash()

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from kajitori.apiserver.encryption.configuration import KmsSettings
-from kajitori.apiserver.encryption.metrics import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionMetrics
 from kajitori.apiserver.encryption.shared_seeds import SharedSeeds, SharingPlugin
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock
@@ -14,7 +14,7 @@ if TYPE_CHECKING:  # the module needs gRPC
 
 
 def kms_providers(
-    clock: Clock, figures: EncryptionFigures, seeds: SharedSeeds | None = None
+    clock: Clock, metrics: EncryptionMetrics, seeds: SharedSeeds | None = None
 ) -> Callable[[KmsSettings], "KmsProvider"]:
     """The `kms` argument of `read_encryption`. The returned function raises BadConfiguration if gRPC is not
     installed."""
@@ -27,10 +27,10 @@ def kms_providers(
             raise BadConfiguration(f"kms {settings.name}: needs a package: pip install 'kajitori[kms]'") from error
 
         def observe(method: str, duration_s: float, outcome: str) -> None:
-            figures.called(settings.name, method, duration_s, outcome)
+            metrics.called(settings.name, method, duration_s, outcome)
 
         plugin = GrpcPlugin(settings.address, settings.timeout_s, clock.monotonic, observe)
         used = plugin if seeds is None else SharingPlugin(plugin, settings.address, seeds)
-        return KmsProvider(settings, used, clock, figures)
+        return KmsProvider(settings, used, clock, metrics)
 
     return provider

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any, Protocol, runtime_checkable
 
 from kajitori.apiserver.encryption.configuration import Encryption, Transformer, Unreadable, sealed_prefix
-from kajitori.apiserver.encryption.metrics import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionMetrics
 from kajitori.apiserver.encryption.providers import EncryptionUnavailable, Locked, WrongKey
 from kajitori.apiserver.requests.origin import REWRITE_NOTE
 from kajitori.apiserver.store.documents import ROOT
@@ -58,11 +58,11 @@ class EncryptedStorage:
     still written. It has at most as many entries as there are records.
     """
 
-    def __init__(self, storage: Storage, encryption: Encryption, clock: Clock, figures: EncryptionFigures) -> None:
+    def __init__(self, storage: Storage, encryption: Encryption, clock: Clock, metrics: EncryptionMetrics) -> None:
         self._storage = storage
         self._encryption = encryption
         self._clock = clock
-        self._figures = figures
+        self._metrics = metrics
         self._services = _services(encryption)
         self._transformers: dict[str, Transformer | None] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -191,9 +191,9 @@ class EncryptedStorage:
         try:
             value = await _open(transformer, record)
         except Unreadable as error:
-            self._figures.failed("from_storage", resource, prefix)
+            self._metrics.failed("from_storage", resource, prefix)
             raise Unavailable(str(error)) from error
-        self._figures.transformed("from_storage", resource, prefix, self._clock.monotonic() - began_s)
+        self._metrics.transformed("from_storage", resource, prefix, self._clock.monotonic() - began_s)
         return replace(record, value=value)
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
@@ -210,9 +210,9 @@ class EncryptedStorage:
         try:
             sealed = transformer.seal(change.value, change.key)
         except EncryptionUnavailable as error:
-            self._figures.failed("to_storage", resource, prefix)
+            self._metrics.failed("to_storage", resource, prefix)
             raise Unavailable(f"{change.key} cannot be encrypted: {error}") from error
-        self._figures.transformed("to_storage", resource, prefix, self._clock.monotonic() - began_s)
+        self._metrics.transformed("to_storage", resource, prefix, self._clock.monotonic() - began_s)
         return Put(change.key, sealed, change.note)
 
     def commit(self, change: Change, expect: Revision | None = None) -> Coroutine[Any, Any, Revision]:

@@ -39,7 +39,7 @@ def server_id_hash() -> str:
     return f"sha256:{hashlib.sha256(f'apiserver-{socket.gethostname()}'.encode()).hexdigest()}"
 
 
-class ReloadFigures:
+class ReloadMetrics:
     """`apiserver_<controller>_automatic_reloads_total` and related metrics, under upstream's names."""
 
     def __init__(self, controller: str, clock: Clock, content: bytes) -> None:
@@ -95,7 +95,7 @@ class Reload:
     what: str
     files: Sequence[Path]
     take_up: Callable[[], Awaitable[None]]
-    figures: ReloadFigures | None = None
+    metrics: ReloadMetrics | None = None
     _seen: object = None
     _content: list[bytes] | None = field(default=None, repr=False)
 
@@ -134,8 +134,8 @@ class Reload:
             self._note(b"".join(content))
 
     def _note(self, content: bytes | None) -> None:
-        if self.figures is not None:
-            self.figures.note(content)
+        if self.metrics is not None:
+            self.metrics.note(content)
 
 
 class Reloader:

@@ -9,7 +9,7 @@ from bisect import bisect_left
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.response import Response
-from kajitori.kit.exposition import Distribution, Family, Figures, Labels
+from kajitori.kit.exposition import Distribution, Family, Labels, Metrics
 from kajitori.kit.series import Counter
 
 BUCKETS_S = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60)
@@ -48,7 +48,7 @@ class _Series:
         self.size_sum = 0
 
 
-class Metrics(Figures):
+class ServerMetrics(Metrics):
     """Requests for unknown resources are counted without a name: names that clients make up must not fill the
     memory."""
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from kajitori.apiserver.flow import metrics as flow_metrics
 from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.memory_budget import MemoryBudget
-from kajitori.apiserver.metrics.requests import Metrics
+from kajitori.apiserver.metrics.requests import ServerMetrics
 from kajitori.apiserver.store.size import StoreSize
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.apiserver.watch_cache.kind_cache import HISTORY_EVENTS, KindCache, WatchEvents
@@ -14,7 +14,9 @@ from kajitori.kit.exposition import Distribution, Family, Labels
 from kajitori.kit.version import build_info
 
 
-def measure(metrics: Metrics, flow: FlowControl, cache: WatchCache, size: StoreSize, version: dict[str, str]) -> None:
+def measure(
+    metrics: ServerMetrics, flow: FlowControl, cache: WatchCache, size: StoreSize, version: dict[str, str]
+) -> None:
     for family in (*flow_metrics.families(flow), *process_metrics.families()):
         metrics.register(family)
     metrics.gauge("apiserver_storage_size_bytes", "Size of the datastore on disk.", size.gauge)
@@ -56,7 +58,7 @@ def measure(metrics: Metrics, flow: FlowControl, cache: WatchCache, size: StoreS
     metrics.gauge("version_info", "The versions of the server; always 1.", lambda: [(spoken, 1)])
 
 
-def measure_budget(metrics: Metrics, budget: MemoryBudget) -> None:
+def measure_budget(metrics: ServerMetrics, budget: MemoryBudget) -> None:
     metrics.gauge("kajitori_request_memory_limit_bytes", "The memory budget for clients.", lambda: [({}, budget.limit)])
     metrics.gauge(
         "kajitori_request_memory_bytes",
@@ -74,7 +76,7 @@ def measure_budget(metrics: Metrics, budget: MemoryBudget) -> None:
     )
 
 
-def _measure_cache(metrics: Metrics, cache: WatchCache) -> None:
+def _measure_cache(metrics: ServerMetrics, cache: WatchCache) -> None:
     def kinds(value: Callable[[KindCache], float]) -> Callable[[], list[tuple[Labels, float]]]:
         return lambda: [(_labels(kind), found) for kind in cache.kinds() if (found := value(kind))]
 

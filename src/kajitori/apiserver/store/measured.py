@@ -12,7 +12,7 @@ from kajitori.storage.interface import LATEST, Change, Conflict, Delete, Key, Pa
 BUCKETS_S = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60)
 
 
-class _Figures:
+class _Metrics:
     """The measurements of one operation on one kind."""
 
     __slots__ = ("buckets", "errors", "records", "sum_s")
@@ -31,7 +31,7 @@ class MeasuredStorage:
     def __init__(self, storage: Storage, clock: Clock) -> None:
         self._storage = storage
         self._now_s = clock.monotonic
-        self._figures: dict[tuple[str, str], _Figures] = {}
+        self._metrics: dict[tuple[str, str], _Metrics] = {}
         self.known_revision = storage.known_revision  # called for every read, so without a detour
 
     def __getattr__(self, name: str) -> Any:
@@ -72,20 +72,20 @@ class MeasuredStorage:
     def _note(self, operation: str, key: Key, began_s: float, failed: bool, records: int = 0) -> None:
         duration_s = self._now_s() - began_s
         prefix = key[: key.find("/", key.find("/", 10) + 1) + 1]
-        figures = self._figures.get((operation, prefix))
-        if figures is None:
-            figures = self._figures[operation, prefix] = _Figures()
-        figures.buckets[bisect_left(BUCKETS_S, duration_s)] += 1
-        figures.sum_s += duration_s
-        figures.errors += failed
-        figures.records += records
+        metrics = self._metrics.get((operation, prefix))
+        if metrics is None:
+            metrics = self._metrics[operation, prefix] = _Metrics()
+        metrics.buckets[bisect_left(BUCKETS_S, duration_s)] += 1
+        metrics.sum_s += duration_s
+        metrics.errors += failed
+        metrics.records += records
 
     def families(self) -> Iterator[Family]:
         yield from self._lists()
         """The labels are operation, group and resource, so their number is bounded by the number of kinds."""
-        shown: tuple[tuple[str, str, Callable[[_Figures], float]], ...] = (
-            ("etcd_requests_total", "Requests to the store.", lambda figures: sum(figures.buckets)),
-            ("etcd_request_errors_total", "Requests that the store could not serve.", lambda figures: figures.errors),
+        shown: tuple[tuple[str, str, Callable[[_Metrics], float]], ...] = (
+            ("etcd_requests_total", "Requests to the store.", lambda metrics: sum(metrics.buckets)),
+            ("etcd_request_errors_total", "Requests that the store could not serve.", lambda metrics: metrics.errors),
         )
         for name, help, value in shown:
             yield Family(name, "counter", help, partial(self._samples, value))
@@ -93,31 +93,31 @@ class MeasuredStorage:
             "etcd_request_duration_seconds",
             "histogram",
             "Latency of datastore requests.",
-            partial(self._samples, lambda figures: Distribution(BUCKETS_S, figures.buckets, figures.sum_s)),
+            partial(self._samples, lambda metrics: Distribution(BUCKETS_S, metrics.buckets, metrics.sum_s)),
         )
 
     def _lists(self) -> Iterator[Family]:
         """Every record that the store returns is examined and used, so three of upstream's counters have the same value
         here."""
-        shown: tuple[tuple[str, str, Callable[[_Figures], int]], ...] = (
-            ("total", "Lists read from the store.", lambda figures: sum(figures.buckets)),
-            ("fetched_objects_total", "Objects that the store returned for lists.", lambda figures: figures.records),
-            ("evaluated_objects_total", "Objects that were examined for lists.", lambda figures: figures.records),
-            ("returned_objects_total", "Objects that lists returned.", lambda figures: figures.records),
+        shown: tuple[tuple[str, str, Callable[[_Metrics], int]], ...] = (
+            ("total", "Lists read from the store.", lambda metrics: sum(metrics.buckets)),
+            ("fetched_objects_total", "Objects that the store returned for lists.", lambda metrics: metrics.records),
+            ("evaluated_objects_total", "Objects that were examined for lists.", lambda metrics: metrics.records),
+            ("returned_objects_total", "Objects that lists returned.", lambda metrics: metrics.records),
         )
         for name, help, value in shown:
             yield Family(f"apiserver_storage_list_{name}", "counter", help, partial(self._of_lists, value))
 
-    def _of_lists(self, value: Callable[[_Figures], int]) -> list[Sample]:
+    def _of_lists(self, value: Callable[[_Metrics], int]) -> list[Sample]:
         found: list[Sample] = []
-        for (operation, prefix), figures in self._figures.items():
+        for (operation, prefix), metrics in self._metrics.items():
             if operation == "list":
                 labels = _labels(operation, prefix)
-                found.append(({"group": labels["group"], "resource": labels["resource"]}, value(figures)))
+                found.append(({"group": labels["group"], "resource": labels["resource"]}, value(metrics)))
         return found
 
-    def _samples(self, value: Callable[[_Figures], float | Distribution]) -> list[Sample]:
-        return [(_labels(operation, prefix), value(figures)) for (operation, prefix), figures in self._figures.items()]
+    def _samples(self, value: Callable[[_Metrics], float | Distribution]) -> list[Sample]:
+        return [(_labels(operation, prefix), value(metrics)) for (operation, prefix), metrics in self._metrics.items()]
 
 
 def _labels(operation: str, prefix: str) -> Labels:

@@ -102,10 +102,10 @@ async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) ->
     else:
         settings, given = _settings(options)
         status = Status(client, "kube-controller-manager", given)
-        elected = partial(keep_leading, options, client, clock, settings.lease, figures=status.figures)
+        elected = partial(keep_leading, options, client, clock, settings.lease, metrics=status.metrics)
         loops = chosen(settings.choice, pod_groups=settings.pod_groups)
         manager = ControllerManager(client, clock, loops, lead=elected, settings=settings.loops, trim=_trim(options))
-        status.figures.register(*manager.context.figures)
+        status.metrics.register(*manager.context.metrics)
         status.health.ready |= {loop.name: partial(manager.trouble, loop.name) for loop in manager.controllers}
         workers = {loop.name: settings.loops.workers.get(loop.name, loop.workers) for loop in manager.controllers}
         status.pages["/configz"] = configuration_page(GROUP, in_force(settings, workers))

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.apiserver.encryption.configuration import Encryption, read_encryption
-from kajitori.apiserver.encryption.metrics import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionMetrics
 from kajitori.apiserver.encryption.plugins import kms_providers
 from kajitori.apiserver.encryption.shared_seeds import SharedSeeds
 from kajitori.apiserver.encryption.storage import EncryptedStorage
@@ -20,20 +20,20 @@ log = logging.getLogger(__name__)
 @dataclass(slots=True)
 class Encrypted:
     storage: EncryptedStorage
-    figures: EncryptionFigures
+    metrics: EncryptionMetrics
     clock: Clock
     seeds: SharedSeeds | None = None
 
     def read(self, path: Path) -> Encryption:
         """Raises BadConfiguration."""
-        return read_encryption(path, kms_providers(self.clock, self.figures, self.seeds))
+        return read_encryption(path, kms_providers(self.clock, self.metrics, self.seeds))
 
     def attach(self, server: ApiServer, *, reloads: bool) -> None:
         """Add the storage's health check and metrics to the server, with upstream's names."""
         server.backend.stale = self.storage.stale
         if server.journal is not None:
             server.journal.cipher = self.storage
-        for family in self.figures.families():
+        for family in self.metrics.families():
             server.metrics.register(family)
         if reloads or self.storage.has_services:
             server.health.live["kms-providers"] = self.storage.health
@@ -53,8 +53,8 @@ async def encrypted_storage(
     """The storage with encryption; None without a configuration file. Raises BadConfiguration."""
     if path is None:
         return None
-    figures, seeds = EncryptionFigures(clock), SharedSeeds(worker_group) if worker_group is not None else None
-    encryption = read_encryption(path, kms_providers(clock, figures, seeds))
-    found = EncryptedStorage(storage, encryption, clock, figures)
+    metrics, seeds = EncryptionMetrics(clock), SharedSeeds(worker_group) if worker_group is not None else None
+    encryption = read_encryption(path, kms_providers(clock, metrics, seeds))
+    found = EncryptedStorage(storage, encryption, clock, metrics)
     await found.begin()
-    return Encrypted(found, figures, clock, seeds)
+    return Encrypted(found, metrics, clock, seeds)

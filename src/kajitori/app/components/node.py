@@ -11,7 +11,7 @@ from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import parse_timestamp
 from kajitori.app.components.isolation import Parts
 from kajitori.app.components.network_condition import NetworkCondition
-from kajitori.app.components.proxy_ports import serve_figures, serve_health
+from kajitori.app.components.proxy_ports import serve_health, serve_metrics
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file
 from kajitori.certificates.ca_followers import follow_servers
@@ -41,7 +41,7 @@ from kajitori.network.dns.server import DnsServer, DnsServerConfig
 from kajitori.network.dns.service import METRICS_PORT, Announcer
 from kajitori.network.dns.upstream import HostResolvers
 from kajitori.network.dns.zone_config import ZoneConfig
-from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT, EnvoyFigures
+from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT, EnvoyMetrics
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import FAMILIES
 from kajitori.network.gateway.controller import Gateways
@@ -227,10 +227,10 @@ class _Node:
                 serves=ClusterClients(network, cache) if network.machine_ip else lambda address: True,
             )
             server = DnsServer(config, cache, clock, (own, own_cache))
-            figures = StatusPort(clock, Health(), server.figures)
+            metrics = StatusPort(clock, Health(), server.metrics)
             services += [
                 keep("the custom DNS rules watch", own_cache.run),
-                keep("DNS metrics", partial(figures.run, addresses[0], METRICS_PORT)),
+                keep("DNS metrics", partial(metrics.run, addresses[0], METRICS_PORT)),
             ]
             announcer = Announcer(own, cache.informer(NODE), clock, self._name, addresses)
             self._waited.append(self._parts.settled("the DNS server", announcer.announced))
@@ -244,7 +244,7 @@ class _Node:
         reports = Reports(self._name, cache, clock, [FAMILIES[number] for number in network.families])
         services = [
             keep("Service proxy health checks", partial(serve_health, reports, clock)),
-            keep("Service proxy metrics", partial(serve_figures, reports, client, clock)),
+            keep("Service proxy metrics", partial(serve_metrics, reports, client, clock)),
         ]
         settings = read_proxy_settings(self._record.proxy)
         own = network.gateways if network.machine_ip else network.node_ips(self._number)
@@ -265,14 +265,14 @@ class _Node:
         config = ingress_config(self._layout, self._record, self._name)
         gateways = Gateways(gateway_config(self._record, self._name), client, cache, self._clock, self._kernel)
         controller = IngressController(config, client, cache, self._clock, self._kernel, gateways)
-        figures = EnvoyFigures(controller.envoy.admin, self._clock)
+        metrics = EnvoyMetrics(controller.envoy.admin, self._clock)
         self._waited.append(self._parts.settled("the Ingress", controller.ready))
         return [
             self._parts.keep("watching Ingresses", cache.run),
             self._parts.keep("the Ingress", controller.run),
             self._parts.keep(
                 "Ingress metrics",
-                partial(figures.run, self._record.node_address(self._name), ENVOY_METRICS_PORT),
+                partial(metrics.run, self._record.node_address(self._name), ENVOY_METRICS_PORT),
             ),
         ]
 

@@ -5,7 +5,7 @@ Static tokens, the audit policy and the kubeconfigs of webhooks are read only at
 
 from collections.abc import Iterator, Sequence
 
-from kajitori.apiserver.external.reload import Reload, Reloader, ReloadFigures
+from kajitori.apiserver.external.reload import Reload, Reloader, ReloadMetrics
 from kajitori.apiserver.http.tls import ServingTls
 from kajitori.apiserver.wiring import Security
 from kajitori.app.components.encrypted_store import Encrypted
@@ -27,14 +27,14 @@ class Reloads:
             "authorization_config_controller": settings.authorization_file,
             "encryption_config_controller": settings.encryption_file if settings.reloads_encryption else None,
         }
-        self._figures = {
-            name: ReloadFigures(name, clock, read_file(path)) for name, path in named.items() if path is not None
+        self._metrics = {
+            name: ReloadMetrics(name, clock, read_file(path)) for name, path in named.items() if path is not None
         }
 
     @property
     def families(self) -> Iterator[Family]:
-        for figures in self._figures.values():
-            yield from figures.families()
+        for metrics in self._metrics.values():
+            yield from metrics.families()
 
     def reloader(self, guard: Security, tls: ServingTls, read_s: float) -> Reloader:
         """`read_s` is when this process began to read the files. Filling the cache may have taken long since."""
@@ -53,19 +53,19 @@ class Reloads:
             guard.access.authorize_by(settings.read_authorization())
 
         if (path := settings.authentication_file) is not None:
-            figures = self._figures["authentication_config_controller"]
-            yield Reload("the authentication configuration", (path,), authenticate, figures)
+            metrics = self._metrics["authentication_config_controller"]
+            yield Reload("the authentication configuration", (path,), authenticate, metrics)
         if (path := settings.authorization_file) is not None:
-            figures = self._figures["authorization_config_controller"]
-            yield Reload("the authorization configuration", (path,), authorize, figures)
+            metrics = self._metrics["authorization_config_controller"]
+            yield Reload("the authorization configuration", (path,), authorize, metrics)
         path, encrypted = settings.encryption_file, self._encrypted
         if settings.reloads_encryption and path is not None and encrypted is not None:
 
             async def encrypt() -> None:
                 await encrypted.storage.use(encrypted.read(path))
 
-            figures = self._figures["encryption_config_controller"]
-            yield Reload("the encryption configuration", (path,), encrypt, figures)
+            metrics = self._metrics["encryption_config_controller"]
+            yield Reload("the encryption configuration", (path,), encrypt, metrics)
 
     def _certificates(self, guard: Security, tls: ServingTls) -> Sequence[Reload]:
         async def shown() -> None:

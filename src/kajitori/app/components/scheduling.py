@@ -65,7 +65,7 @@ class Scheduling:
     async def _run(self, lead: Lead) -> None:
         await self._cache.synced()
         elected = leading_options(self._options, self._settings)
-        await lead(elected, self._client, self._clock, self._lease, self._act, self._status.figures)
+        await lead(elected, self._client, self._clock, self._lease, self._act, self._status.metrics)
 
     def _make(self) -> Scheduler:
         """A scheduler with new plugins, which must not remember anything from before another process led."""
@@ -82,7 +82,7 @@ class Scheduling:
         )
         if self._decision_log:
             made.core.records.listeners.append(self._decision_log)
-        self._status.figures.register(*made.metrics())
+        self._status.metrics.register(*made.metrics())
         return made
 
     async def _act(self) -> None:

@@ -16,7 +16,7 @@ from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import read_record
 from kajitori.kit.clock import Clock
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
 
 log = logging.getLogger("kajitori.app")
@@ -53,14 +53,14 @@ def has_equals(options: ComponentOptions) -> bool:
 
 
 async def lead(
-    options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, figures: Figures
+    options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, metrics: Metrics
 ) -> None:
-    """Run `act`; if other processes may do the same, only while holding the lease. `figures` show whether it runs.
+    """Run `act`; if other processes may do the same, only while holding the lease. `metrics` show whether it runs.
 
     Raises LeaseLost.
     """
     leading = False
-    figures.gauge("leader_election_master_status", "1 for the leader.", lambda: [({"name": lease.name}, int(leading))])
+    metrics.gauge("leader_election_master_status", "1 for the leader.", lambda: [({"name": lease.name}, int(leading))])
 
     async def run() -> None:
         nonlocal leading
@@ -84,13 +84,13 @@ async def lead(
 
 
 async def keep_leading(
-    options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, figures: Figures
+    options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, metrics: Metrics
 ) -> None:
     """The same for one of several parts of a process. When it loses its lease it does not end the process: it waits,
     and calls `act` again when it leads again.
     """
     while True:
         try:
-            return await lead(options, client, clock, lease, act, figures)
+            return await lead(options, client, clock, lease, act, metrics)
         except LeaseLost as error:
             log.warning("%s; standing by", error.__cause__)

@@ -20,7 +20,7 @@ from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import read_record
 from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Answer, Request
 from kajitori.kit.version import VERSION, build_info
@@ -56,12 +56,12 @@ class Status:
     flags: tuple[str, ...] = ()
     """The options as given: `--name=value`."""
     health: Health = field(default_factory=Health)
-    figures: Figures = field(default_factory=Figures)
+    metrics: Metrics = field(default_factory=Metrics)
     pages: dict[str, Page] = field(default_factory=dict)
     """Further pages by path."""
 
     def __post_init__(self) -> None:
-        self.figures.register(build_info(), DROPPED.family, *process_metrics.families(), *self.client.families())
+        self.metrics.register(build_info(), DROPPED.family, *process_metrics.families(), *self.client.families())
 
     async def serve(self, options: ComponentOptions, identity: str, settings: PortSettings, clock: Clock) -> None:
         """Serve over TLS until cancelled; `identity` names the component as in `app.prepare`. Raises CommandError."""
@@ -71,7 +71,7 @@ class Status:
         tls = _tls(settings, lambda: access_of(options, identity))
         about = About(clock, self.name, VERSION, self.flags, ("/healthz", "/livez", "/metrics", "/readyz", *self.pages))
         pages = {**self.pages, **Profiles(clock).pages()}
-        port = StatusPort(clock, self.health, self.figures, guard=guard, about=about, pages=pages)
+        port = StatusPort(clock, self.health, self.metrics, guard=guard, about=about, pages=pages)
         await port.run(settings.address or _address(options), settings.port, tls)
 
 

@@ -13,7 +13,7 @@ from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.interface import Disconnected
 from kajitori.controllers.autoscaling.behavior import ScalingHistory, limit, tolerance_of
 from kajitori.controllers.autoscaling.evaluation import Measured, MetricEvaluator, MetricQuery, MetricUnavailable
-from kajitori.controllers.autoscaling.metrics import AutoscalerFigures
+from kajitori.controllers.autoscaling.metrics import AutoscalerMetrics
 from kajitori.controllers.autoscaling.overlap import Overlap
 from kajitori.controllers.autoscaling.replicas import ReplicaInputs, Tolerances
 from kajitori.controllers.autoscaling.sources import MetricSources
@@ -36,8 +36,8 @@ class HorizontalPodAutoscalerController(Controller):
         self._measuring = MetricEvaluator(MetricSources(context.client, context.clock), context.kinds.by_group_kind)
         self._memory: dict[ObjectKey, ScalingHistory] = {}
         self._overlap = Overlap()
-        self._figures = AutoscalerFigures()
-        context.figures.register(*self._figures.families())
+        self._metrics = AutoscalerMetrics()
+        context.metrics.register(*self._metrics.families())
 
     def sources(self) -> Iterable[Source]:
         return (own(HORIZONTAL_POD_AUTOSCALER, changed=lambda new, old: new["spec"] != old["spec"]),)
@@ -51,7 +51,7 @@ class HorizontalPodAutoscalerController(Controller):
         if autoscaler is None:
             self._memory.pop(key, None)
             self._overlap.drop(key)
-            self._figures.forget(key)
+            self._metrics.forget(key)
             return None
         age_s = self.clock.now() - parse_timestamp(autoscaler["metadata"]["creationTimestamp"])
         if age_s < self.settings.period_s:
@@ -65,7 +65,7 @@ class HorizontalPodAutoscalerController(Controller):
             round_.failed = True
             self.events.event(autoscaler, "Warning", error.reason, error.message)
         await self.writes.update_status(HORIZONTAL_POD_AUTOSCALER, autoscaler, round_.status)
-        self._figures.count(key, round_.status.get("desiredReplicas", 0), round_.change, failed=round_.failed)
+        self._metrics.count(key, round_.status.get("desiredReplicas", 0), round_.change, failed=round_.failed)
         return self.settings.period_s
 
     async def _autoscale(self, key: ObjectKey, round_: "_Round") -> None:

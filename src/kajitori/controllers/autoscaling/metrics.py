@@ -9,7 +9,7 @@ from kajitori.kit.series import Counter
 _PREFIX = "horizontal_pod_autoscaler_controller"
 
 
-class AutoscalerFigures:
+class AutoscalerMetrics:
     def __init__(self) -> None:
         self._desired: dict[ObjectKey, int] = {}
         self._rounds = Counter(f"{_PREFIX}_reconciliations_total", "Reconciliations by their result.", "action error")

@@ -22,7 +22,7 @@ from kajitori.controllers.nodes.health import (
     taints_for,
     wants_eviction,
 )
-from kajitori.controllers.nodes.metrics import figures
+from kajitori.controllers.nodes.metrics import metrics
 from kajitori.controllers.nodes.zones import EvictionQueue, Zones, zone_of
 from kajitori.kit.series import Counter
 
@@ -54,7 +54,7 @@ class NodeLifecycleController(Controller):
         self._zones = Zones(context.settings.eviction_rates)
         self._turns: dict[str, EvictionQueue] = {}
         self._evictions = Counter("node_collector_evictions_total", "Nodes whose pods were evicted.", "zone")
-        context.figures.register(*figures(self._zones), self._evictions.family)
+        context.metrics.register(*metrics(self._zones), self._evictions.family)
 
     def sources(self) -> Iterable[Source]:
         return (own(NODE, changed=_matters),)

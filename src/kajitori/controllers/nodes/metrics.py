@@ -6,7 +6,7 @@ from kajitori.controllers.nodes.zones import Zone, Zones
 from kajitori.kit.exposition import Family, Sample
 
 
-def figures(zones: Zones) -> Iterator[Family]:
+def metrics(zones: Zones) -> Iterator[Family]:
     def each(value: Callable[[Zone], float]) -> Callable[[], list[Sample]]:
         return lambda: [({"zone": name}, value(zone)) for name, zone in zones]
 

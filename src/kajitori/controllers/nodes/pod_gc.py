@@ -37,7 +37,7 @@ class PodGarbageCollector(Controller):
         self._deleted = Counter(
             "pod_gc_collector_force_delete_pods_total", "Deleted pods by reason.", "namespace reason"
         )
-        context.figures.register(self._deleted.family)
+        context.metrics.register(self._deleted.family)
 
     def attach(self) -> None:
         self.pods.subscribe(self._end)

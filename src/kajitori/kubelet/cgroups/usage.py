@@ -1,6 +1,6 @@
 """Reads what a cgroup has used from its files: both versions, under cAdvisor's names.
 
-`figures` gives every value with its own labels, such as the device; the caller knows whose cgroup it is. Values that a
+`metrics` gives every value with its own labels, such as the device; the caller knows whose cgroup it is. Values that a
 kernel does not count are left out.
 """
 
@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-Figure = tuple[str, Mapping[str, str], float]
+Metric = tuple[str, Mapping[str, str], float]
 """A metric's name without `container_`, its labels, its value."""
 
 NOTHING: Mapping[str, str] = {}
@@ -74,7 +74,7 @@ class CgroupFiles:
         self._unified = (root / "cgroup.controllers").exists()
         self._devices: dict[str, str] = {}
 
-    def figures(self, cgroup: str) -> Iterator[Figure]:
+    def metrics(self, cgroup: str) -> Iterator[Metric]:
         """Yields nothing for a cgroup that does not exist."""
         name = cgroup.strip("/")
         if not (self._root / ("" if self._unified else "memory") / name).is_dir():
@@ -106,7 +106,7 @@ class CgroupFiles:
 
     # --- version 1
 
-    def _first(self, name: str) -> Iterator[Figure]:
+    def _first(self, name: str) -> Iterator[Metric]:
         cpu, memory = self._root / "cpu" / name, self._root / "memory" / name
         accounts = self._root / "cpuacct" / name
         if (used := _number(accounts / "cpuacct.usage")) is not None:
@@ -123,7 +123,7 @@ class CgroupFiles:
         yield from self._first_io(self._root / "blkio" / name)
         yield from _threads(self._root / "pids" / name)
 
-    def _first_memory(self, memory: Path) -> Iterator[Figure]:
+    def _first_memory(self, memory: Path) -> Iterator[Metric]:
         if (used := _number(memory / "memory.usage_in_bytes")) is None:
             return
         stat = _pairs(memory / "memory.stat")
@@ -138,7 +138,7 @@ class CgroupFiles:
                 yield shown, NOTHING, _limit(value) if shown.startswith("spec_") else value
         yield "oom_events_total", NOTHING, _pairs(memory / "memory.oom_control").get("oom_kill", 0)
 
-    def _first_io(self, blkio: Path) -> Iterator[Figure]:
+    def _first_io(self, blkio: Path) -> Iterator[Metric]:
         for file, unit in (("io_service_bytes", "bytes_total"), ("io_serviced", "total")):
             text = _text(blkio / f"blkio.throttle.{file}_recursive") or _text(blkio / f"blkio.throttle.{file}")
             for line in text.splitlines():
@@ -149,7 +149,7 @@ class CgroupFiles:
 
     # --- version 2
 
-    def _second(self, directory: Path) -> Iterator[Figure]:
+    def _second(self, directory: Path) -> Iterator[Metric]:
         stat = _pairs(directory / "cpu.stat")
         if stat:
             yield "cpu_usage_seconds_total", {"cpu": "total"}, stat.get("usage_usec", 0) * _MICRO
@@ -165,7 +165,7 @@ class CgroupFiles:
         yield from _threads(directory)
         yield from _pressure(directory)
 
-    def _second_memory(self, directory: Path) -> Iterator[Figure]:
+    def _second_memory(self, directory: Path) -> Iterator[Metric]:
         stat = _pairs(directory / "memory.stat")
         if not stat:
             return
@@ -183,7 +183,7 @@ class CgroupFiles:
         yield "oom_events_total", NOTHING, events.get("oom_kill", 0)
         yield "spec_memory_limit_bytes", NOTHING, _limit(_number(directory / "memory.max"))
 
-    def _second_io(self, directory: Path) -> Iterator[Figure]:
+    def _second_io(self, directory: Path) -> Iterator[Metric]:
         for line in _text(directory / "io.stat").splitlines():
             number, *words = line.split()
             values = dict(word.split("=", 1) for word in words if "=" in word)
@@ -201,7 +201,7 @@ class CgroupFiles:
         return self._devices[number]
 
     @staticmethod
-    def _processes(pids: list[int]) -> Iterator[Figure]:
+    def _processes(pids: list[int]) -> Iterator[Metric]:
         files = sockets = 0
         for pid in pids:
             try:
@@ -248,17 +248,17 @@ _IO_OF_SECOND = {
 }
 
 
-def _memory(used: int, inactive_file: int) -> Iterator[Figure]:
+def _memory(used: int, inactive_file: int) -> Iterator[Metric]:
     yield "memory_usage_bytes", NOTHING, used
     yield "memory_working_set_bytes", NOTHING, max(used - inactive_file, 0)
 
 
-def _failures(stat: Mapping[str, int], scope: str) -> Iterator[Figure]:
+def _failures(stat: Mapping[str, int], scope: str) -> Iterator[Metric]:
     for name in ("pgfault", "pgmajfault"):
         yield "memory_failures_total", {"failure_type": name, "scope": scope}, stat.get(name, 0)
 
 
-def _bandwidth(quota: int, period: int, stat: Mapping[str, int], throttled_s: float) -> Iterator[Figure]:
+def _bandwidth(quota: int, period: int, stat: Mapping[str, int], throttled_s: float) -> Iterator[Metric]:
     if period:
         yield "spec_cpu_period", NOTHING, period
     if quota > 0:
@@ -268,13 +268,13 @@ def _bandwidth(quota: int, period: int, stat: Mapping[str, int], throttled_s: fl
         yield "cpu_cfs_throttled_seconds_total", NOTHING, throttled_s
 
 
-def _threads(directory: Path) -> Iterator[Figure]:
+def _threads(directory: Path) -> Iterator[Metric]:
     if (threads := _number(directory / "pids.current")) is not None:
         yield "threads", NOTHING, threads
         yield "threads_max", NOTHING, _number(directory / "pids.max") or 0
 
 
-def _pressure(directory: Path) -> Iterator[Figure]:
+def _pressure(directory: Path) -> Iterator[Metric]:
     for kind in ("cpu", "memory", "io"):
         for line in _text(directory / f"{kind}.pressure").splitlines():
             total = line.rpartition("total=")[2]
@@ -283,7 +283,7 @@ def _pressure(directory: Path) -> Iterator[Figure]:
                 yield f"pressure_{kind}_{shown}_seconds_total", NOTHING, int(total) * _MICRO
 
 
-def network_figures(pid: int) -> Iterator[Figure]:
+def network_metrics(pid: int) -> Iterator[Metric]:
     """Metrics of the network namespace that a process is in."""
     for line in _text(Path(f"/proc/{pid}/net/dev")).splitlines()[2:]:
         name, _, rest = line.partition(":")

@@ -17,7 +17,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.loaded import CtrFailed
 from kajitori.kubelet.images.pull_limiter import PullLimiter, pulls_at_once
 from kajitori.kubelet.images.pull_records import PullRecords
-from kajitori.kubelet.metrics import AgentFigures, image_size
+from kajitori.kubelet.metrics import AgentMetrics, image_size
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.runtime.credential_providers import CredentialProviders
 from kajitori.kubelet.runtime.credentials import (
@@ -99,7 +99,7 @@ class Images:
         clock: Clock,
         objects: ObjectSource,
         config: KubeletConfig,
-        figures: AgentFigures,
+        metrics: AgentMetrics,
         copy: Copy | None = None,
         find_loaded: FindLoaded | None = None,
     ) -> None:
@@ -111,12 +111,12 @@ class Images:
         self._objects = objects
         self._files = (config.root_dir / "config.json", *NODE_FILES)
         self._providers = CredentialProviders(
-            clock, objects, config.credential_providers, config.credential_programs, figures
+            clock, objects, config.credential_providers, config.credential_programs, metrics
         )
         self.records = PullRecords(
             config.root_dir / "image-pulls.json", config.image_verification, config.images_unverified
         )
-        self._figures = figures
+        self._metrics = metrics
         qps, burst = config.registry_pull_qps, config.registry_burst
         self._pace = TokenBucket(qps, burst, clock.monotonic()) if qps else None
         self._turns = PullLimiter(clock, pulls_at_once(config))
@@ -257,7 +257,7 @@ class Images:
         self._failures.pop(key, None)
         self.records.pulled(record.id, repository_of(name), used)
         ended_s = self._clock.monotonic()
-        self._figures.pulls.add(ended_s - began_s, image_size(record.size_bytes))
+        self._metrics.pulls.add(ended_s - began_s, image_size(record.size_bytes))
         record_event(
             "Normal",
             "Pulled",

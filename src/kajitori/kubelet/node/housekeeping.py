@@ -14,7 +14,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits
 from kajitori.kubelet.images.puller import normalise
-from kajitori.kubelet.metrics import AgentFigures
+from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.node.disk_limits import disk_directories, excess, is_limited, sizes
 from kajitori.kubelet.node.eviction import (
     DISK_SIGNALS,
@@ -51,14 +51,14 @@ class Housekeeping:
         runtime: Runtime,
         clock: Clock,
         workers: Callable[[], Iterable[PodWorker]],
-        figures: AgentFigures | None = None,
+        metrics: AgentMetrics | None = None,
         record_event: TellNode = lambda type_, reason, message: None,
     ) -> None:
         self._config = config
         self._runtime = runtime
         self._clock = clock
         self._workers = workers
-        self._figures = figures or AgentFigures()
+        self._metrics = metrics or AgentMetrics()
         self._record_event = record_event
         marks = marks_of(
             config.eviction_hard, config.eviction_soft, config.eviction_soft_grace_s, config.eviction_minimum_reclaim
@@ -122,7 +122,7 @@ class Housekeeping:
             if why := excess(pod, {name: of_layers[name] + of_logs[name] for name in of_layers}, of_volumes):
                 worker.record_event("Warning", "Evicted", why)
                 worker.stop(PodEnd("Evicted", why, 0.0, disrupted=False))
-                self._figures.evictions.add("ephemeralpodfs.limit")
+                self._metrics.evictions.add("ephemeralpodfs.limit")
 
     def _staying(self) -> Iterator[PodWorker]:
         for worker in self._workers():
@@ -180,4 +180,4 @@ class Housekeeping:
         grace_s = 0.0 if mark.grace_s is None else min(self._config.eviction_max_pod_grace_s, spec_grace_s(chosen))
         running[uid].record_event("Warning", "Evicted", message)
         running[uid].stop(PodEnd("Evicted", message, grace_s))
-        self._figures.evictions.add(str(mark.signal))
+        self._metrics.evictions.add(str(mark.signal))

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 
 from kajitori.api.values.go_durations import go_duration
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.metrics import AgentFigures
+from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.node.orphans import Orphans
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import (
@@ -42,7 +42,7 @@ class RuntimeChanges:
         runtime: Runtime,
         clock: Clock,
         workers: Mapping[str, PodWorker],
-        figures: AgentFigures,
+        metrics: AgentMetrics,
         orphans: Orphans,
         pods_known: Callable[[], bool],
         check_node: Callable[[], None],
@@ -52,7 +52,7 @@ class RuntimeChanges:
         self._runtime = runtime
         self._clock = clock
         self._workers = workers
-        self._figures = figures
+        self._metrics = metrics
         self._orphans = orphans
         self._pods_known = pods_known
         self._check_node = check_node
@@ -88,8 +88,8 @@ class RuntimeChanges:
             except RuntimeFailure as error:
                 logger.info("cannot relist containers: %s", error)
                 continue
-            self._figures.relist.add(self._clock.monotonic() - began_s)
-            self._figures.relist_interval.add(self._clock.monotonic() - self._compared_s)
+            self._metrics.relist.add(self._clock.monotonic() - began_s)
+            self._metrics.relist_interval.add(self._clock.monotonic() - self._compared_s)
             self._compared_s = self._clock.monotonic()
             for uid, worker in self._workers.items():
                 if worker.state.observed and worker.state.alive() != found.get(uid, set()):

@@ -136,7 +136,7 @@ def _files(path: str) -> Iterator[tuple[int, int]]:
 
 
 def claims_of(volumes: Mapping[str, list[Object]]) -> Iterator[tuple[str, str, Object]]:
-    """Namespace, name and figures of each claim, without repetitions."""
+    """Namespace, name and metrics of each claim, without repetitions."""
     seen = set()
     for volume in (volume for found in volumes.values() for volume in found):
         if reference := volume.get("pvcRef"):

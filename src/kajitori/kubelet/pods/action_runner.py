@@ -161,7 +161,7 @@ class PodActions:
             self._record_event("Warning", problem.reason, str(problem))
 
     def _mounted(self, plugin: str, status: str, took_s: float) -> None:
-        self._context.figures.mounts.add(took_s, plugin, "volume_mount", status, "false")
+        self._context.metrics.mounts.add(took_s, plugin, "volume_mount", status, "false")
 
     async def _mount_image(self, source: Object, target: Path) -> None:
         def record_event(type_: str, reason: str, message: str) -> None:
@@ -204,11 +204,11 @@ class PodActions:
         try:
             await context.ensure_sandbox_image()
             await context.runtime.run_sandbox(config)
-            context.figures.started_pods.add()
-            context.figures.sandboxes.add(context.clock.monotonic() - began_s, handler)
+            context.metrics.started_pods.add()
+            context.metrics.sandboxes.add(context.clock.monotonic() - began_s, handler)
         except RuntimeFailure as error:
-            context.figures.started_pod_errors.add()
-            context.figures.sandbox_errors.add(handler)
+            context.metrics.started_pod_errors.add()
+            context.metrics.sandbox_errors.add(handler)
             self._record_event("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
             raise ActionFailed from None
 
@@ -279,9 +279,9 @@ class PodActions:
         await self._wait_for_guard(action.name)
         try:
             container_id = await self.starter.start(action, record_event)
-            context.figures.started_containers.add(CONTAINER_TYPES[action.kind])
+            context.metrics.started_containers.add(CONTAINER_TYPES[action.kind])
         except StartProblem as problem:
-            context.figures.container_errors.add(problem.reason, CONTAINER_TYPES[action.kind])
+            context.metrics.container_errors.add(problem.reason, CONTAINER_TYPES[action.kind])
             self._state.waiting[action.name] = Waiting(problem.reason, str(problem))
             raise ActionFailed(problem.retry_s) from None
         self._state.waiting.pop(action.name, None)

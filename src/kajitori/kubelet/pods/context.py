@@ -11,7 +11,7 @@ from kajitori.kubelet.cgroups.limits import CgroupTraits
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.devices.manager import DeviceManager
 from kajitori.kubelet.images.puller import Images
-from kajitori.kubelet.metrics import AgentFigures
+from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.pods.status import NodeAddress
 from kajitori.kubelet.runtime.interface import DnsConfig, Runtime
@@ -34,7 +34,7 @@ class NodeContext:
     contents: Contents
     image_mounter: ImageMounter
     events: EventRecorder
-    figures: AgentFigures
+    metrics: AgentMetrics
     services: Callable[[], Iterable[Object]]
     address: NodeAddress
     allocatable: dict[str, str]

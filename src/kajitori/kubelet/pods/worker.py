@@ -224,7 +224,7 @@ class PodWorker:
         try:
             await self._step()
             kind = "sync" if self.state.reported else "create"
-            self._context.figures.sync.add(self._context.clock.monotonic() - began_s, kind)
+            self._context.metrics.sync.add(self._context.clock.monotonic() - began_s, kind)
         except Exception:
             logger.exception("pod %s", self.state.full_name)
             self._must_observe = True
@@ -368,10 +368,10 @@ class PodWorker:
         status = status_of(self.state, self._context.address, self._context.clock.now())
         if status != self.state.reported:
             if status["phase"] == "Running" and self.state.reported.get("phase") == "Pending":
-                self._context.figures.start.add(self._context.clock.monotonic() - (self.state.began_s or 0.0))
+                self._context.metrics.start.add(self._context.clock.monotonic() - (self.state.began_s or 0.0))
                 if created := self.state.pod["metadata"].get("creationTimestamp"):
-                    self._context.figures.start_total.add(self._context.clock.now() - parse_timestamp(created))
-            self._context.figures.count_ends(known_status(self.state), status)
+                    self._context.metrics.start_total.add(self._context.clock.now() - parse_timestamp(created))
+            self._context.metrics.count_ends(known_status(self.state), status)
             self.state.reported = status
             if target := self._status_target():
                 self._status.write(target, status)
@@ -460,8 +460,8 @@ class PodWorker:
         place = record.name, name_of(pod), namespace_of(pod)
 
         def record_probe(kind: ProbeKind, result: str, took_s: float) -> None:
-            self._context.figures.probes.add(str(kind), result, *place, self.state.uid)
-            self._context.figures.probe_durations.add(took_s, str(kind), *place)
+            self._context.metrics.probes.add(str(kind), result, *place, self.state.uid)
+            self._context.metrics.probe_durations.add(took_s, str(kind), *place)
 
         known = self.state.probes[record.id]
         prober = Prober(

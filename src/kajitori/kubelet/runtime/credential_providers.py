@@ -21,7 +21,7 @@ from kajitori.api.meta import Object, annotations_of, namespace_of, uid_of
 from kajitori.client.interface import Disconnected
 from kajitori.configuration.section import BadConfiguration, duration_s
 from kajitori.kit.clock import Clock, within
-from kajitori.kubelet.metrics import AgentFigures
+from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.runtime.credential_provider_config import PER_TOKEN, Provider, read_providers
 from kajitori.kubelet.runtime.credentials import BadCredentials, Credential, Origin, Places, is_for, places
@@ -56,14 +56,14 @@ class _Kept:
 
 class CredentialProviders:
     def __init__(
-        self, clock: Clock, objects: ObjectSource, file: Path, programs: Path, figures: AgentFigures | None = None
+        self, clock: Clock, objects: ObjectSource, file: Path, programs: Path, metrics: AgentMetrics | None = None
     ) -> None:
         """`file` is read again when it has changed; `programs` is the directory of the programs that it names."""
         self._clock = clock
         self._objects = objects
         self._file = file
         self._programs = programs
-        self._figures = figures or AgentFigures()
+        self._metrics = metrics or AgentMetrics()
         self._read: tuple[int, tuple[Provider, ...]] = 0, ()
         self._kept: dict[tuple[str, ...], _Kept] = {}
         self._asked: dict[tuple[str, ...], asyncio.Future[Places]] = {}
@@ -154,10 +154,10 @@ class CredentialProviders:
         try:
             answer = await _answer(self._programs / provider.name, provider, request, self._clock)
         except (ProviderFailed, OSError):
-            self._figures.provider_errors.add(provider.name)
+            self._metrics.provider_errors.add(provider.name)
             raise
         finally:
-            self._figures.providers.add(self._clock.monotonic() - began_s, provider.name)
+            self._metrics.providers.add(self._clock.monotonic() - began_s, provider.name)
         if answer.get("apiVersion") != provider.version:
             raise ProviderFailed(f"it responded with {answer.get('apiVersion')!r} instead of {provider.version}")
         return answer

@@ -13,7 +13,7 @@ from urllib.parse import quote
 from kajitori.kit.rpc import Channel, RpcError, parse
 from kajitori.kubelet.cri import events_pb2
 from kajitori.kubelet.cri import runtime_pb2 as pb
-from kajitori.kubelet.metrics import AgentFigures
+from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.runtime.credentials import Credential
 from kajitori.kubelet.runtime.cri_messages import (
     container_config,
@@ -95,10 +95,10 @@ class CriRuntime:
     """Close it with `close`; one channel serves every call."""
 
     def __init__(
-        self, socket_path: str, figures: AgentFigures | None = None, around_pull: AroundPull | None = None
+        self, socket_path: str, metrics: AgentMetrics | None = None, around_pull: AroundPull | None = None
     ) -> None:
-        """`figures` count the calls and their failures."""
-        self._figures = figures or AgentFigures()
+        """`metrics` count the calls and their failures."""
+        self._metrics = metrics or AgentMetrics()
         self._around_pull = around_pull
         self._channel = Channel(f"unix:{quote(socket_path)}")
 
@@ -112,10 +112,10 @@ class CriRuntime:
             response = await self._channel.call(_PATHS[name], request.SerializeToString(), timeout_s)
             return parse(getattr(pb, f"{name}Response"), response)
         except RpcError as error:
-            self._figures.runtime_errors.add(_OPERATIONS[name])
+            self._metrics.runtime_errors.add(_OPERATIONS[name])
             raise _FAILURES.get(error.code, RuntimeFailure)(str(error)) from None
         finally:
-            self._figures.runtime.add(time.monotonic() - began_s, _OPERATIONS[name])
+            self._metrics.runtime.add(time.monotonic() - began_s, _OPERATIONS[name])
 
     async def version(self) -> RuntimeVersion:
         answer = await self._call("Version", pb.VersionRequest())

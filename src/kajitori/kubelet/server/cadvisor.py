@@ -14,7 +14,7 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.objects.pods import BEST_EFFORT, BURSTABLE, GUARANTEED
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
 from kajitori.kubelet.cgroups.limits import class_cgroup, pod_cgroup
-from kajitori.kubelet.cgroups.usage import CgroupFiles, Figure, network_figures
+from kajitori.kubelet.cgroups.usage import CgroupFiles, Metric, network_metrics
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.machine import Machine
 from kajitori.kubelet.runtime.cgroup_names import as_on_one_node, container_cgroup
@@ -100,30 +100,30 @@ def cadvisor_families(
     """Reads some ten files for each cgroup, so do not call it in the event loop."""
     files, found = CgroupFiles(config.cgroup_root), defaultdict[str, list[Sample]](list)
 
-    def add(labels: Labels, figures: Iterable[Figure], started_s: float) -> None:
-        known = list(figures)
+    def add(labels: Labels, metrics: Iterable[Metric], started_s: float) -> None:
+        known = list(metrics)
         if not known:
             return
         known += [("last_seen", {}, int(now_s)), ("start_time_seconds", {}, started_s)]
         for name, own, value in known:
             found[name].append(({**labels, **own}, Timed(value, now_s)))
 
-    add(_labels("/"), [*files.figures("/"), *_disk(config.root_dir), *network_figures(os.getpid())], booted_s)
+    add(_labels("/"), [*files.metrics("/"), *_disk(config.root_dir), *network_metrics(os.getpid())], booted_s)
     for quality in (GUARANTEED, BURSTABLE, BEST_EFFORT):
         group = class_cgroup(config.cgroup, quality)
-        add(_labels(as_on_one_node(config.cgroup, group)), files.figures(group), booted_s)
+        add(_labels(as_on_one_node(config.cgroup, group)), files.metrics(group), booted_s)
     for runs in pods:
         cgroup = pod_cgroup(config.cgroup, runs.pod)
         place = as_on_one_node(config.cgroup, cgroup)
-        add(_labels(place, runs.pod), files.figures(cgroup), runs.started_s)
+        add(_labels(place, runs.pod), files.metrics(cgroup), runs.started_s)
         box = _labels(container_cgroup(place, runs.sandbox_id), runs.pod, name=runs.sandbox_id, image=sandbox_image())
         inside = files.processes(container_cgroup(cgroup, runs.sandbox_id))
-        network = network_figures(inside[0]) if inside else ()
-        add(box, [*files.figures(container_cgroup(cgroup, runs.sandbox_id)), *network], runs.started_s)
+        network = network_metrics(inside[0]) if inside else ()
+        add(box, [*files.metrics(container_cgroup(cgroup, runs.sandbox_id)), *network], runs.started_s)
         for record in runs.containers:
             labels = _labels(container_cgroup(place, record.id), runs.pod, record.name, record.id, record.image)
-            layer: Figure = ("fs_usage_bytes", {"device": ""}, runs.disk_bytes.get(record.id, 0))
-            add(labels, [*files.figures(container_cgroup(cgroup, record.id)), layer], record.started_s)
+            layer: Metric = ("fs_usage_bytes", {"device": ""}, runs.disk_bytes.get(record.id, 0))
+            add(labels, [*files.metrics(container_cgroup(cgroup, record.id)), layer], record.started_s)
     return [*_families(found), *_machine(machine, config)]
 
 
@@ -149,7 +149,7 @@ def _families(found: dict[str, list[Sample]]) -> Iterator[Family]:
         )
 
 
-def _disk(directory: Path) -> Iterator[Figure]:
+def _disk(directory: Path) -> Iterator[Metric]:
     disk, device = os.statvfs(directory), {"device": _device_of(directory)}
     yield "fs_limit_bytes", device, disk.f_blocks * disk.f_frsize
     yield "fs_usage_bytes", device, (disk.f_blocks - disk.f_bfree) * disk.f_frsize
@@ -176,11 +176,11 @@ def _machine(machine: Machine, config: KubeletConfig) -> Iterator[Family]:
         "kernelVersion": machine.kernel,
         "osVersion": machine.os_image,
     }
-    figures: tuple[tuple[str, str, Labels, float], ...] = (
+    metrics: tuple[tuple[str, str, Labels, float], ...] = (
         ("cadvisor_version_info", "Always 1; the labels contain version information.", version, 1),
         ("container_scrape_error", "1 if there was an error while getting container metrics, 0 otherwise", {}, 0),
         ("machine_cpu_cores", "Number of logical CPU cores.", own, machine.cpus),
         ("machine_memory_bytes", "Amount of memory installed on the machine.", own, machine.memory_bytes),
     )
-    for name, help, labels, value in figures:
+    for name, help, labels, value in metrics:
         yield Family(name, "gauge", help, lambda labels=labels, value=value: [(labels, value)])  # type: ignore[misc]

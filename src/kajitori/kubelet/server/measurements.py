@@ -23,7 +23,7 @@ from kajitori.kubelet.server.node_view import NodeView
 from kajitori.kubelet.server.stats import CpuRates, PodContainers, node_swap, read_node_usage, resource_families
 
 if TYPE_CHECKING:
-    from kajitori.kubelet.cgroups.usage import Figure
+    from kajitori.kubelet.cgroups.usage import Metric
     from kajitori.kubelet.server.cadvisor import Runs
     from kajitori.kubelet.server.summary import OtherStats
 
@@ -49,9 +49,9 @@ class Measurements:
             families = [*agent_families(self._config, states, await self._volume_stats(), now_s)]
             client = self._node.client
             requests = client.families() if isinstance(client, HttpClient) else ()
-            return exposed([*families, *self._node.figures.families(), *requests], accept)
+            return exposed([*families, *self._node.metrics.families(), *requests], accept)
         if of == "probes":
-            return exposed(self._node.figures.probe_families(), accept)
+            return exposed(self._node.metrics.probe_families(), accept)
         if of == "resource":
             node = read_node_usage(self._config.root_dir, now_s)
             return exposed(resource_families(node, self._pods(), await self._node.runtime.usage()), accept)
@@ -113,19 +113,19 @@ class Measurements:
             for container_id in entry.containers:
                 yield container_id, container_cgroup(cgroup, container_id)
 
-    def _networks(self, pods: list[PodContainers], sandboxes: Mapping[str, str]) -> Iterator[tuple[str, list[Figure]]]:
-        """Network figures of the node ("") and of each pod, but not of pods on the node's network, which have none of
+    def _networks(self, pods: list[PodContainers], sandboxes: Mapping[str, str]) -> Iterator[tuple[str, list[Metric]]]:
+        """Network metrics of the node ("") and of each pod, but not of pods on the node's network, which have none of
         their own."""
-        from kajitori.kubelet.cgroups.usage import CgroupFiles, network_figures
+        from kajitori.kubelet.cgroups.usage import CgroupFiles, network_metrics
 
-        yield "", list(network_figures(os.getpid()))
+        yield "", list(network_metrics(os.getpid()))
         files = CgroupFiles(self._config.cgroup_root)
         for entry in pods:
             uid = entry.pod["metadata"]["uid"]
             if uid in sandboxes and not entry.pod["spec"].get("hostNetwork"):
                 cgroup = pod_cgroup(self._config.cgroup, entry.pod)
                 if inside := files.processes(container_cgroup(cgroup, sandboxes[uid])):
-                    yield uid, list(network_figures(inside[0]))
+                    yield uid, list(network_metrics(inside[0]))
 
     def _logs(self, pods: list[PodContainers]) -> Iterator[tuple[str, dict[str, tuple[int, int]]]]:
         for entry in pods:

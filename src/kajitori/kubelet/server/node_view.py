@@ -7,7 +7,7 @@ from typing import Protocol
 from kajitori.api.meta import Object
 from kajitori.client.interface import Client
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.metrics import AgentFigures
+from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import Runtime
 
@@ -23,7 +23,7 @@ class NodeView(Protocol):
     def runtime(self) -> Runtime: ...
 
     @property
-    def figures(self) -> AgentFigures: ...
+    def metrics(self) -> AgentMetrics: ...
 
     @property
     def workers(self) -> Mapping[str, PodWorker]:

@@ -120,7 +120,7 @@ _GAUGES = {
 def resource_families(
     node: NodeUsage, pods: Iterable[PodContainers], usage: Iterable[ContainerUsage]
 ) -> Iterator[Family]:
-    """/metrics/resource, which metrics-server reads. Containers without figures in the runtime are left out."""
+    """/metrics/resource, which metrics-server reads. Containers without metrics in the runtime are left out."""
     by_id = {entry.container_id: entry for entry in usage if entry.timestamp_s}
     found = defaultdict[str, list[Sample]](list)
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.times import timestamp
-from kajitori.kubelet.cgroups.usage import Figure, Stalls, Swap
+from kajitori.kubelet.cgroups.usage import Metric, Stalls, Swap
 from kajitori.kubelet.runtime.interface import ContainerUsage
 from kajitori.kubelet.server.stats import CpuRates, NodeUsage, PodContainers
 
@@ -14,9 +14,9 @@ _IN_MEMORY = "Memory"
 
 @dataclass(frozen=True, slots=True)
 class OtherStats:
-    """Figures besides processors and memory, by the uids of pods, and "" for the node."""
+    """Metrics besides processors and memory, by the uids of pods, and "" for the node."""
 
-    network: Mapping[str, Iterable[Figure]] = field(default_factory=dict)
+    network: Mapping[str, Iterable[Metric]] = field(default_factory=dict)
     volumes: Mapping[str, list[Object]] = field(default_factory=dict)
     logs: Mapping[str, Mapping[str, tuple[int, int]]] = field(default_factory=dict)
     """Bytes and inodes of the logs, by the name of the container."""
@@ -85,10 +85,10 @@ def _add_waits(shown: Object, around: OtherStats, key: str, now: str) -> None:
         shown.setdefault(kind, {"time": now})["psi"] = stalls
 
 
-def _network(figures: Iterable[Figure], now: str) -> Object | None:
+def _network(metrics: Iterable[Metric], now: str) -> Object | None:
     """The interfaces with their traffic; the first one also stands for the whole."""
     interfaces: dict[str, Object] = {}
-    for name, labels, value in figures:
+    for name, labels, value in metrics:
         _, way, unit, *_ = name.split("_")
         if unit in ("bytes", "errors"):
             entry = interfaces.setdefault(labels["interface"], {"name": labels["interface"]})

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from kajitori.kit.clock import Clock
 from kajitori.network.dns.custom_rules import CustomRules
-from kajitori.network.dns.metrics import DnsFigures
+from kajitori.network.dns.metrics import DnsMetrics
 from kajitori.network.dns.query_log import QueryLog
 from kajitori.network.dns.responder import Responder
 from kajitori.network.dns.upstream import Upstream
@@ -19,10 +19,10 @@ class Answering:
         directory: Directory,
         upstream: Upstream,
         clock: Clock,
-        figures: DnsFigures,
+        metrics: DnsMetrics,
         query_log: Path | None,
     ) -> None:
-        self.responder = Responder(Zone(config, directory), upstream, clock, figures=figures)
+        self.responder = Responder(Zone(config, directory), upstream, clock, metrics=metrics)
         self._rules = CustomRules()
         self.log = QueryLog(clock, query_log, lambda name: self._rules.rules_of(name).logs)
 

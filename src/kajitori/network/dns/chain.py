@@ -17,7 +17,7 @@ from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, Rdata
 from kajitori.network.dns.arguments import ROOT, within
 from kajitori.network.dns.custom_rules import CustomRules, ZoneRules
 from kajitori.network.dns.forwards import Forward
-from kajitori.network.dns.metrics import DnsFigures, rcode_name
+from kajitori.network.dns.metrics import DnsMetrics, rcode_name
 from kajitori.network.dns.ready_answers import EVERYTHING, NOTHING, Scope
 from kajitori.network.dns.reverse import is_reverse
 from kajitori.network.dns.rewrites import clamp_ttls, rewrite
@@ -69,13 +69,13 @@ class Chain:
     """Applies one version of the rules."""
 
     def __init__(
-        self, custom_rules: CustomRules, zone: Zone, upstream: Upstream, clock: Clock, figures: DnsFigures
+        self, custom_rules: CustomRules, zone: Zone, upstream: Upstream, clock: Clock, metrics: DnsMetrics
     ) -> None:
         self._custom_rules = custom_rules
         self._zone = zone
         self._host = upstream
         self._clock = clock
-        self._figures = figures
+        self._metrics = metrics
         self._upstreams: dict[Forward, Upstream] = {_HOST_RESOLVERS: upstream}
 
     def close(self) -> None:
@@ -198,5 +198,5 @@ class Chain:
         else:
             query = dns.message.make_query(lookup.name, lookup.kind).to_wire()
             response = await (upstream.ask(query, tcp=True) if lookup.tcp else upstream.ask_whole(query))
-        self._figures.forwarded.add(self._clock.monotonic() - began_s, "forward", "", rcode_name(response))
+        self._metrics.forwarded.add(self._clock.monotonic() - began_s, "forward", "", rcode_name(response))
         return response

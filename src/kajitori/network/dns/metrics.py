@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 from kajitori.kit.series import Counter, Histogram
 
 _SERVER = ("dns://.:53", ".")
@@ -13,7 +13,7 @@ _COMMON_TYPES = frozenset(
 _BOUNDS_S = tuple(0.00025 * 2**step for step in range(16))
 
 
-class DnsFigures:
+class DnsMetrics:
     def __init__(self) -> None:
         self.requests = Counter("coredns_dns_requests_total", "Questions asked.", "server zone view proto family type")
         self.responses = Counter("coredns_dns_responses_total", "Responses sent.", "server zone view rcode plugin")
@@ -43,12 +43,12 @@ class DnsFigures:
         self.requests.add(*_SERVER, "", "tcp" if tcp else "udp", _FAMILY, kind)
         self.responses.add(*_SERVER, "", rcode, plugin)
 
-    def register(self, figures: Figures, entries: Callable[[], int]) -> None:
+    def register(self, metrics: Metrics, entries: Callable[[], int]) -> None:
         """`entries` returns the number of cached answers."""
-        figures.register(*(series.family for series in (self.requests, self.responses, self.durations)))
-        figures.register(*(series.family for series in (self.hits, self.misses, self.forwarded)))
+        metrics.register(*(series.family for series in (self.requests, self.responses, self.durations)))
+        metrics.register(*(series.family for series in (self.hits, self.misses, self.forwarded)))
         labels = {"server": _SERVER[0], "type": "success", "zones": _SERVER[1], "view": ""}
-        figures.gauge("coredns_cache_entries", "Cached responses.", lambda: [(labels, entries())])
+        metrics.gauge("coredns_cache_entries", "Cached responses.", lambda: [(labels, entries())])
 
 
 def kind_name(kind: int) -> str:

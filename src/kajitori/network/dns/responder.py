@@ -15,7 +15,7 @@ from kajitori.network.dns.answers import TTL_S, Answer
 from kajitori.network.dns.chain import Chain, Lookup
 from kajitori.network.dns.custom_rules import CustomRules
 from kajitori.network.dns.messages import bare_rejection, rejection, render, rotations, size_max, truncation
-from kajitori.network.dns.metrics import DnsFigures, kind_name, rcode_name
+from kajitori.network.dns.metrics import DnsMetrics, kind_name, rcode_name
 from kajitori.network.dns.ready_answers import Ready, ReadyAnswers
 from kajitori.network.dns.upstream import Unreachable, Upstream
 from kajitori.network.dns.wire import ttl_places
@@ -41,14 +41,14 @@ class Responder:
         upstream: Upstream,
         clock: Clock,
         config: ResponderConfig | None = None,
-        figures: DnsFigures | None = None,
+        metrics: DnsMetrics | None = None,
     ) -> None:
         self._zone = zone
         self._upstream = upstream
         self._clock = clock
         self._config = config or ResponderConfig()
-        self._figures = figures or DnsFigures()
-        self._chain = Chain(CustomRules(), zone, upstream, clock, self._figures)
+        self._metrics = metrics or DnsMetrics()
+        self._chain = Chain(CustomRules(), zone, upstream, clock, self._metrics)
         self._has_acl = False
         self._ready = ReadyAnswers(self._config.ready_answers)
 
@@ -64,7 +64,7 @@ class Responder:
     def customize(self, custom_rules: CustomRules) -> None:
         """Follow these rules from now on."""
         self._chain.close()
-        self._chain = Chain(custom_rules, self._zone, self._upstream, self._clock, self._figures)
+        self._chain = Chain(custom_rules, self._zone, self._upstream, self._clock, self._metrics)
         self._has_acl = custom_rules.has_acl
         self._zone.ttl_s = TTL_S if custom_rules.cluster_ttl_s is None else custom_rules.cluster_ttl_s
         self._ready.clear()
@@ -78,7 +78,7 @@ class Responder:
         now_s = self._clock.monotonic()
         if ready is None or ready.expires_s <= now_s:
             return None
-        self._figures.ready(ready.kind, tcp, ready.rcode)
+        self._metrics.ready(ready.kind, tcp, ready.rcode)
         return ready.next(query[:2], now_s)
 
     async def respond(self, query: bytes, *, tcp: bool, client: str = "") -> bytes | None:
@@ -106,7 +106,7 @@ class Responder:
         if answer is None:
             return None
         duration_s = self._clock.monotonic() - began_s
-        self._figures.worked_out(kind_name(message.question[0].rdtype), tcp, rcode_name(answer), plugin, duration_s)
+        self._metrics.worked_out(kind_name(message.question[0].rdtype), tcp, rcode_name(answer), plugin, duration_s)
         return answer
 
     async def _resolve(

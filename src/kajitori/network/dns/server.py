@@ -14,10 +14,10 @@ from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 from kajitori.network.dns.custom_rules_controller import CustomRulesController
 from kajitori.network.dns.directory import CacheDirectory
-from kajitori.network.dns.metrics import DnsFigures
+from kajitori.network.dns.metrics import DnsMetrics
 from kajitori.network.dns.transport import Server
 from kajitori.network.dns.upstream import Upstream, UpstreamConfig
 from kajitori.network.dns.zone_config import ZoneConfig
@@ -71,12 +71,12 @@ class DnsServer:
         self._directory = CacheDirectory(cache, own[1].informer(NAMESPACE) if own else None)
         self._custom_rules = CustomRulesController(*own, clock, self._customize) if own else None
         self._upstream = Upstream(config.upstream, clock, config.resolvers)
-        self._figures = DnsFigures()
+        self._metrics = DnsMetrics()
         self.answering: Answering | None = None
         """None until the first query or custom rule."""
         self._importing = asyncio.Lock()
-        self.figures = Figures()
-        self._figures.register(self.figures, lambda: self.answering.responder.kept if self.answering else 0)
+        self.metrics = Metrics()
+        self._metrics.register(self.metrics, lambda: self.answering.responder.kept if self.answering else 0)
         self._connections = 0
         self.port = config.port
         """The port that the server listens on while it is ready."""
@@ -149,7 +149,7 @@ class DnsServer:
 
             config = self._config
             self.answering = Answering(
-                config.zone, self._directory, self._upstream, self._clock, self._figures, config.query_log
+                config.zone, self._directory, self._upstream, self._clock, self._metrics, config.query_log
             )
         return self.answering
 

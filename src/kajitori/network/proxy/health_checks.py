@@ -7,7 +7,7 @@ from http import HTTPStatus
 
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import Clock
-from kajitori.kit.exposition import Figures
+from kajitori.kit.exposition import Metrics
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Answer, Request
 from kajitori.network.family import IPV4, IPFamily
@@ -20,7 +20,7 @@ class _CheckPort(StatusPort):
     """Gives the same answer on every path."""
 
     def __init__(self, clock: Clock, service: ObjectKey, health: ProxyHealth) -> None:
-        super().__init__(clock, Health(), Figures())
+        super().__init__(clock, Health(), Metrics())
         self._service = service
         self._proxy = health
         self.local_endpoints = 0

@@ -24,7 +24,7 @@ from kajitori.network.podnet.host import read_links
 from kajitori.network.proxy.conntrack import forget_stale
 from kajitori.network.proxy.health import ProxyHealth
 from kajitori.network.proxy.health_checks import HealthChecks
-from kajitori.network.proxy.metrics import ProxyFigures
+from kajitori.network.proxy.metrics import ProxyMetrics
 from kajitori.network.proxy.node_ports import addresses_within
 from kajitori.network.proxy.observed import form_of
 from kajitori.network.proxy.rules import RuleConfig, compile_ranges, service_ranges
@@ -50,12 +50,12 @@ class ProxyConfig:
 
 
 class Reports:
-    """The figures and the health of a node's proxies, of which there is one for each address family."""
+    """The metrics and the health of a node's proxies, of which there is one for each address family."""
 
     def __init__(self, node: str, cache: Cache, clock: Clock, families: Collection[IPFamily] = (IPV4,)) -> None:
         nodes = cache.informer(NODE)
         self.families = families
-        self.figures = ProxyFigures(clock, families)
+        self.metrics = ProxyMetrics(clock, families)
         self.health = ProxyHealth(clock, lambda: nodes.get(ObjectKey("", node)), families)
 
 
@@ -96,8 +96,8 @@ class Proxy:
         """The rules of all Services except for those that the kernel rejects."""
         self._events = EventRecorder(client, clock, "kube-proxy", self._node.name) if client else None
         reports = reports or Reports(self._node.name, cache, clock, (self._family,))
-        self.figures, self.health = reports.figures, reports.health
-        self._numbers = self.figures.of[self._family]
+        self.metrics, self.health = reports.metrics, reports.health
+        self._numbers = self.metrics.of[self._family]
         self._checks = HealthChecks(clock, self.health, self._family)
         self.synced = asyncio.Event()
         """Set when the kernel's rules are complete for the first time."""
@@ -164,11 +164,11 @@ class Proxy:
             self._note(key_of(service))
 
     def _note_service(self, kind: str, service: Object, old: Object | None) -> None:
-        self.figures.service_changes += 1
+        self.metrics.service_changes += 1
         self._note(key_of(service))
 
     def _note_slice(self, kind: str, piece: Object, old: Object | None) -> None:
-        self.figures.endpoint_changes += 1
+        self.metrics.endpoint_changes += 1
         for owner in {service_of(piece), service_of(old) if old else None} - {None}:
             assert owner is not None
             self._note(owner)
@@ -176,7 +176,7 @@ class Proxy:
     def _note(self, key: ObjectKey) -> None:
         self._dirty.add(key)
         self.health.queued(self._family)
-        self.figures.queued(self._family)
+        self.metrics.queued(self._family)
         self._changes.mark()
 
     async def _sync(self) -> None:
@@ -194,7 +194,7 @@ class Proxy:
         await self._apply()
         self._checks.update(self._compiled.checked)
         self.health.updated(self._family)
-        self.figures.synced(self._clock.monotonic() - began_s, self._family)
+        self.metrics.synced(self._clock.monotonic() - began_s, self._family)
         self.synced.set()
         if self._table.has_retired:
             self._changes.mark_in(RETIRE_AFTER_S)

@@ -3,7 +3,7 @@
 from http import HTTPStatus
 
 from kajitori.kit.clock import Clock
-from kajitori.kit.exposition import TEXT, Figures
+from kajitori.kit.exposition import TEXT, Metrics
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Answer, Request
 from kajitori.network.envoy.process.admin import Admin
@@ -13,11 +13,11 @@ from kajitori.serving.port import StatusPort
 ENVOY_METRICS_PORT = 10254
 
 
-class EnvoyFigures(StatusPort):
+class EnvoyMetrics(StatusPort):
     """Passes on Envoy's metrics. Envoy's own interface can also change things, so it stays on a socket for root."""
 
     def __init__(self, admin: Admin, clock: Clock) -> None:
-        super().__init__(clock, Health(), Figures())
+        super().__init__(clock, Health(), Metrics())
         self._admin = admin
 
     async def answer(self, request: Request) -> Answer:
