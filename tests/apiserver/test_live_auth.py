@@ -1,4 +1,4 @@
-"""Changing authorizers, issuers and authorities while the server runs."""
+"""Changing authorizers, issuers and CAs while the server runs."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -32,15 +32,15 @@ class World:
     def __init__(self, folder: Path) -> None:
         self.clock = VirtualClock()
         now_s = self.clock.now()
-        self.other = pki.create_authority("other", now_s)
+        self.other = pki.create_ca("other", now_s)
         self.bundle = folder / "clients.pem"
-        self.bundle.write_bytes(pki.create_authority("first", now_s).certificate)
+        self.bundle.write_bytes(pki.create_ca("first", now_s).certificate)
         self.kubeconfig = folder / "webhook.kubeconfig"
         self.kubeconfig.write_text(KUBECONFIG)
-        settings = AuthenticationSettings(trust=TrustSettings(client_authorities=self.bundle))
+        settings = AuthenticationSettings(trust=TrustSettings(client_cas=self.bundle))
         own, proxies = folder / "ca.crt", folder / "front-proxy-ca.crt"
-        own.write_bytes(pki.create_authority("kubernetes", now_s).certificate)
-        proxies.write_bytes(pki.create_authority("proxies", now_s).certificate)
+        own.write_bytes(pki.create_ca("kubernetes", now_s).certificate)
+        proxies.write_bytes(pki.create_ca("proxies", now_s).certificate)
         self.access = Access(
             settings,
             AuthorizationSettings(("AlwaysDeny",)),

@@ -1,4 +1,4 @@
-"""A machine sees on its Node which authorities another server wants."""
+"""A machine sees on its Node which CAs another server wants."""
 
 import asyncio
 import os
@@ -36,7 +36,7 @@ class OneNode:
 def test_supervisor_is_signalled_until_the_machine_reports_the_new_bundle(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Also if it has the wanted authorities already: it may have led an attempt that was interrupted."""
+    """Also if it has the wanted CAs already: it may have led an attempt that was interrupted."""
     told: list[tuple[int, int]] = []
     monkeypatch.setattr(ca_followers, "supervisor_of", lambda _: 7)
     monkeypatch.setattr(ca_followers, "handles", lambda *_: True)

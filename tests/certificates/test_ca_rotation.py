@@ -18,7 +18,7 @@ from kajitori.certificates.ca_followers import (
     fingerprints,
     wanted_of,
 )
-from kajitori.certificates.ca_rotation import AuthorityRotation, rotate_ca
+from kajitori.certificates.ca_rotation import CARotation, rotate_ca
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord, write_record
@@ -31,26 +31,26 @@ def test_interrupted_rotation_resumes(tmp_path: Path, monkeypatch: pytest.Monkey
     pki_files.ensure(tmp_path, (), clock.now())
 
     def left() -> int:
-        return len(AuthorityRotation(tmp_path, clock).stages())
+        return len(CARotation(tmp_path, clock).stages())
 
     def interrupted(step: str) -> None:
-        """Only the first of the authorities takes this step."""
+        """Only the first of the CAs takes this step."""
         with monkeypatch.context() as broken:
-            broken.setattr("kajitori.apiserver.authn.rotation.AUTHORITIES", ("ca",))
-            getattr(AuthorityRotation(tmp_path, clock), step)()
+            broken.setattr("kajitori.apiserver.authn.rotation.CAS", ("ca",))
+            getattr(CARotation(tmp_path, clock), step)()
 
     assert left() == 3
     interrupted("_begin")
     assert left() == 3
-    AuthorityRotation(tmp_path, clock).stages()[0].act()
+    CARotation(tmp_path, clock).stages()[0].act()
     assert left() == 3
     interrupted("_switch")
     assert left() == 2
-    AuthorityRotation(tmp_path, clock).stages()[0].act()
+    CARotation(tmp_path, clock).stages()[0].act()
     assert left() == 2, "not all machines may have followed"
     interrupted("_finish")
     assert left() == 2
-    for stage in AuthorityRotation(tmp_path, clock).stages():
+    for stage in CARotation(tmp_path, clock).stages():
         stage.act()
     assert left() == 3
     assert not list(tmp_path.glob("*-next.*"))
@@ -88,7 +88,7 @@ def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) -> None:
 
 
 def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
-    """Their members of etcd start again. A server of an older version follows only with the other authorities."""
+    """Their members of etcd start again. A server of an older version follows only with the other CAs."""
     clock, told = VirtualClock(), []
     for name in ("ca.crt", "etcd/ca.crt"):
         (tmp_path / name).parent.mkdir(exist_ok=True)

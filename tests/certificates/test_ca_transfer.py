@@ -1,4 +1,4 @@
-"""Another server takes over changed authorities and token keys."""
+"""Another server takes over changed CAs and token keys."""
 
 import asyncio
 from collections.abc import Callable
@@ -8,7 +8,7 @@ import pytest
 
 from kajitori.api.kinds.core import SECRET
 from kajitori.apiserver.authn import pki_files
-from kajitori.apiserver.authn.rotation import AUTHORITIES, Rotation
+from kajitori.apiserver.authn.rotation import CAS, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
 from kajitori.certificates.ca_followers import WANTED, annotate, fingerprint, lead
 from kajitori.certificates.ca_transfer import _take_over, install, publish, seal, withdraw
@@ -25,7 +25,7 @@ def _server(folder: Path, first: Path | None = None) -> Path:
     if first is None:
         pki_files.ensure(folder, (), NOW_S)
         (folder / "etcd").mkdir()
-        pki_files.ensure_authority(folder / "etcd", "ca", "etcd-ca", NOW_S)
+        pki_files.ensure_ca(folder / "etcd", "ca", "etcd-ca", NOW_S)
         return folder
     (folder / "etcd").mkdir(parents=True)
     for name in _shared(first):
@@ -34,14 +34,14 @@ def _server(folder: Path, first: Path | None = None) -> Path:
 
 
 def _shared(folder: Path) -> dict[str, bytes]:
-    names = [f"{name}{ending}" for name in AUTHORITIES for ending in (".crt", ".key")]
+    names = [f"{name}{ending}" for name in CAS for ending in (".crt", ".key")]
     return {name: (folder / name).read_bytes() for name in (*names, "sa.key", "sa.pub")}
 
 
 def test_a_server_has_the_same_keys_after_each_step(tmp_path: Path) -> None:
     first = _server(tmp_path / "first")
     second = _server(tmp_path / "second", first)
-    rotations, keys = [Rotation(first, name) for name in AUTHORITIES], TokenKeys(first)
+    rotations, keys = [Rotation(first, name) for name in CAS], TokenKeys(first)
     steps = (
         lambda: ([rotation.begin(NOW_S) for rotation in rotations], keys.begin()),
         lambda: ([rotation.switch(NOW_S) for rotation in rotations], keys.switch(NOW_S)),
@@ -63,7 +63,7 @@ def test_interrupted_transfer_writes_the_ca_bundle_last(tmp_path: Path, monkeypa
     """Others look at its `ca.crt` alone, so that all other files must be there first."""
     first = _server(tmp_path / "first")
     second = _server(tmp_path / "second", first)
-    for rotation in (Rotation(first, name) for name in AUTHORITIES):
+    for rotation in (Rotation(first, name) for name in CAS):
         rotation.begin(NOW_S)
     TokenKeys(first).begin()
 
@@ -79,7 +79,7 @@ def test_interrupted_transfer_writes_the_ca_bundle_last(tmp_path: Path, monkeypa
 
 
 def test_former_follower_can_lead_a_later_rotation(tmp_path: Path) -> None:
-    """Its node still names the authorities that another server wanted then."""
+    """Its node still names the CAs that another server wanted then."""
     layout = Layout(_server(tmp_path / "pki").parent)
     record = ClusterRecord(store="etcd")
 
@@ -102,12 +102,12 @@ def test_former_follower_can_lead_a_later_rotation(tmp_path: Path) -> None:
 
 
 def test_another_server_resumes_an_interrupted_rotation(tmp_path: Path) -> None:
-    """The Secret can be opened by servers with the old key of etcd's authority and by those with the new one."""
+    """The Secret can be opened by servers with the old key of etcd's CA and by those with the new one."""
     first = _server(tmp_path / "first")
     second, third = _server(tmp_path / "second", first), _server(tmp_path / "third", first)
 
     def lead(folder: Path, step: Callable[[Rotation], None], *followers: Path) -> None:
-        for name in AUTHORITIES:
+        for name in CAS:
             step(Rotation(folder, name))
         for follower in followers:
             install(follower, seal(folder))

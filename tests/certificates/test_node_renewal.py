@@ -47,7 +47,7 @@ class _World:
             clock = VirtualClock(now_s)
             facts = JoiningFacts(
                 reached_at="192.0.2.1:6443",
-                authority=b"",
+                ca=b"",
                 port=6443,
                 pod_cidr="10.244.0.0/16",
                 service_cidr="10.96.0.0/16",
@@ -71,8 +71,8 @@ class _World:
             serving = asyncio.ensure_future(signed_pair(node, "worker", SERVING, clock, NAMES))
             while not (client.done() and serving.done()):
                 await clock.advance(1.0)
-            authority = (self.pki / "ca.crt").read_bytes()
-            write_identity(self.layout, RECORD, Identity(authority, await client, await serving, ("192.0.2.1:6443",)))
+            ca = (self.pki / "ca.crt").read_bytes()
+            write_identity(self.layout, RECORD, Identity(ca, await client, await serving, ("192.0.2.1:6443",)))
 
         self.visit(NOW_S, scenario)
 
@@ -146,13 +146,13 @@ def test_machine_follows_each_step_of_a_ca_rotation(world: _World) -> None:
 
         world.visit(NOW_S, scenario)
         assert world.files()["ca.crt"] == (world.pki / "ca.crt").read_bytes()
-    signers = {found.signer for found in certificates_of(world.layout, RECORD) if not found.is_authority}
+    signers = {found.signer for found in certificates_of(world.layout, RECORD) if not found.is_ca}
     assert [signer.partition(" since ")[0] for signer in signers] == ["kubernetes"]
     assert all(" since " in signer for signer in signers)
 
 
 def test_certificate_from_a_server_with_the_old_ca_is_discarded(world: _World, monkeypatch: pytest.MonkeyPatch) -> None:
-    """All servers sign, and the first one wins. The old authority is about to be trusted no longer."""
+    """All servers sign, and the first one wins. The old CA is about to be trusted no longer."""
     old, late = read_pair(world.pki / "ca"), [True, True]
     assert old is not None
     rotation = Rotation(world.pki, "ca")
@@ -172,7 +172,7 @@ def test_certificate_from_a_server_with_the_old_ca_is_discarded(world: _World, m
         await world.renew(server, node, VirtualClock(NOW_S))
 
     world.visit(NOW_S, scenario)
-    signers = {found.signer for found in certificates_of(world.layout, RECORD) if not found.is_authority}
+    signers = {found.signer for found in certificates_of(world.layout, RECORD) if not found.is_ca}
     assert all(" since " in signer for signer in signers)
 
 

@@ -24,7 +24,7 @@ DAY_S = 86_400.0
 
 @pytest.fixture(autouse=True)
 def alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    """No API server runs that could be asked for the authorities of others."""
+    """No API server runs that could be asked for the CAs of others."""
     monkeypatch.setattr(ca_transfer, "_asked", lambda layout, ask: False)
 
 
@@ -111,7 +111,7 @@ def test_components_reload_new_files_after_a_failed_renewal(tmp_path: Path, monk
 
 
 def test_server_retries_soon_if_the_others_were_unreachable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Another one may wait for it to follow a change of the authorities."""
+    """Another one may wait for it to follow a change of the CAs."""
     monkeypatch.setattr(ca_transfer, "_asked", lambda *_: None)
     layout, record = Layout(tmp_path), ClusterRecord(nodes=1, store=ETCD)
     prepare(layout, record, NOW_S)

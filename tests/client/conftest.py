@@ -23,7 +23,7 @@ def _name(common_name: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
 
 
-class Authority:
+class CA:
     """`certificate` is PEM; `issue` gives a certificate and its key, both PEM."""
 
     def __init__(self) -> None:
@@ -57,8 +57,8 @@ class Authority:
 
 
 @pytest.fixture
-def make_authority() -> type[Authority]:
-    return Authority
+def make_ca() -> type[CA]:
+    return CA
 
 
 class FakeServer:

@@ -336,7 +336,7 @@ def test_a_token_file_is_read_again_as_it_rotates(tmp_path: Path):
     asyncio.run(main())
 
 
-def tls_call(authority, tmp_path: Path, **access):
+def tls_call(ca, tmp_path: Path, **access):
     async def main():
         seen = []
 
@@ -344,10 +344,10 @@ def tls_call(authority, tmp_path: Path, **access):
             seen.append(writer.get_extra_info("peercert"))
             writer.write(answer(POD_A))
 
-        certificate, key = authority.issue("server", ("127.0.0.1",))
+        certificate, key = ca.issue("server", ("127.0.0.1",))
         (tmp_path / "server.pem").write_bytes(certificate + key)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_verify_locations(cadata=authority.certificate.decode())
+        context.load_verify_locations(cadata=ca.certificate.decode())
         context.load_cert_chain(tmp_path / "server.pem")
         context.verify_mode = ssl.CERT_OPTIONAL
         listening = await asyncio.start_server(Server(handle).serve, "127.0.0.1", 0, ssl=context)
@@ -363,21 +363,21 @@ def tls_call(authority, tmp_path: Path, **access):
     return asyncio.run(main())
 
 
-def test_tls_shows_the_client_certificate(tmp_path: Path, make_authority):
-    authority = make_authority()
-    certificate, key = authority.issue("kubernetes-admin")
-    access = {"certificate_authority": authority.certificate, "client_certificate": certificate, "client_key": key}
-    peer = tls_call(authority, tmp_path, **access)
+def test_tls_shows_the_client_certificate(tmp_path: Path, make_ca):
+    ca = make_ca()
+    certificate, key = ca.issue("kubernetes-admin")
+    access = {"certificate_authority": ca.certificate, "client_certificate": certificate, "client_key": key}
+    peer = tls_call(ca, tmp_path, **access)
     assert peer["subject"] == ((("commonName", "kubernetes-admin"),),)
 
 
-def test_tls_rejects_a_server_of_another_authority(tmp_path: Path, make_authority):
+def test_tls_rejects_a_server_of_another_ca(tmp_path: Path, make_ca):
     with pytest.raises(Disconnected, match="certificate is not trusted"):
-        tls_call(make_authority(), tmp_path, certificate_authority=make_authority().certificate)
+        tls_call(make_ca(), tmp_path, certificate_authority=make_ca().certificate)
 
 
-def test_tls_verification_can_be_disabled(tmp_path: Path, make_authority):
-    assert tls_call(make_authority(), tmp_path, insecure_skip_tls_verify=True) in (None, {})
+def test_tls_verification_can_be_disabled(tmp_path: Path, make_ca):
+    assert tls_call(make_ca(), tmp_path, insecure_skip_tls_verify=True) in (None, {})
 
 
 def test_idempotent_request_is_retried_once_after_a_disconnect():

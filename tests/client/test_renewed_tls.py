@@ -33,22 +33,22 @@ class Server:
             writer.close()
 
 
-def test_renewed_certificates_apply_to_the_next_connection(tmp_path: Path, make_authority) -> None:
-    kubeconfig, authority = tmp_path / "kubeconfig", make_authority()
-    certificate, key = authority.issue("server", ("127.0.0.1",))
+def test_renewed_certificates_apply_to_the_next_connection(tmp_path: Path, make_ca) -> None:
+    kubeconfig, ca = tmp_path / "kubeconfig", make_ca()
+    certificate, key = ca.issue("server", ("127.0.0.1",))
     (tmp_path / "server.pem").write_bytes(certificate + key)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "server.pem")
-    tls.load_verify_locations(cadata=authority.certificate.decode())
+    tls.load_verify_locations(cadata=ca.certificate.decode())
     tls.verify_mode = ssl.CERT_REQUIRED
 
     def write(name: str, port: int) -> None:
-        certificate, key = authority.issue(name)
+        certificate, key = ca.issue(name)
         write_kubeconfig(
             kubeconfig,
             ClusterAccess(
                 server=f"https://127.0.0.1:{port}",
-                certificate_authority=authority.certificate,
+                certificate_authority=ca.certificate,
                 client_certificate=certificate,
                 client_key=key,
             ),

@@ -28,12 +28,12 @@ def _expiry_s(path: Path) -> float:
     return x509.load_pem_x509_certificate(path.read_bytes()).not_valid_after_utc.astimezone(UTC).timestamp()
 
 
-def test_expired_certificates_are_renewed_under_the_same_authority(layout: Layout) -> None:
-    authority, before = (layout.pki / "ca.crt").read_bytes(), layout.kubeconfig.read_text()
+def test_expired_certificates_are_renewed_under_the_same_ca(layout: Layout) -> None:
+    ca, before = (layout.pki / "ca.crt").read_bytes(), layout.kubeconfig.read_text()
     paths = (layout.pki / "apiserver.crt", kubelet_serving(layout, "node-1").with_name("node-1.crt"))
     prepare(layout, RECORD, NOW_S + YEAR_S)
     assert all(_expiry_s(path) > NOW_S + YEAR_S for path in paths)
-    assert (layout.pki / "ca.crt").read_bytes() == authority
+    assert (layout.pki / "ca.crt").read_bytes() == ca
     assert layout.kubeconfig.read_text() != before
 
 
@@ -57,17 +57,17 @@ def test_corrupt_file_is_regenerated_if_possible(layout: Layout) -> None:
     assert _expiry_s(layout.pki / "apiserver.crt") > NOW_S
 
 
-def test_an_expired_authority_is_named(layout: Layout) -> None:
+def test_an_expired_ca_is_named(layout: Layout) -> None:
     with pytest.raises(CommandError, match=r"ca\.crt has expired"):
         prepare(layout, RECORD, NOW_S + 11 * YEAR_S)
 
 
 def test_certificate_with_an_outdated_subject_is_reissued(layout: Layout) -> None:
     """An older version gave its simulator every right."""
-    authority = pki_files.ensure(layout.pki, ("localhost",), NOW_S).authority
+    ca = pki_files.ensure(layout.pki, ("localhost",), NOW_S).ca
     stem = layout.pki / "identities" / "simulator"
     stem.with_name("simulator.crt").unlink()
-    pki_files.ensure_client(stem, authority, "system:kajitori:simulator", ("system:masters",), NOW_S)
+    pki_files.ensure_client(stem, ca, "system:kajitori:simulator", ("system:masters",), NOW_S)
     prepare(layout, RECORD, NOW_S)
     found = x509.load_pem_x509_certificate(stem.with_name("simulator.crt").read_bytes())
     assert found.subject.rfc4514_string() == "CN=system:kajitori:simulator"

@@ -35,7 +35,7 @@ async def serving(folder: Path, reply: Callable[[str], bytes]):
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=tls)
     address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
-    yield address, ClusterAccess(server="https://unused", certificate_authority=keys.authority.certificate)
+    yield address, ClusterAccess(server="https://unused", certificate_authority=keys.ca.certificate)
     server.close()
 
 
@@ -134,9 +134,7 @@ def test_the_file_of_servers_may_be_missing_or_broken(tmp_path: Path) -> None:
 def test_a_frozen_local_server_does_not_make_the_others_unready(tmp_path: Path) -> None:
     async def main() -> None:
         async with serving(tmp_path, lambda path: answer(200)) as (address, access):
-            own = pki.issue_client(
-                pki_files.ensure(tmp_path, ("127.0.0.1",), time.time()).authority, "a", (), time.time()
-            )
+            own = pki.issue_client(pki_files.ensure(tmp_path, ("127.0.0.1",), time.time()).ca, "a", (), time.time())
             beside = replace(
                 access, client_certificate=own.certificate, client_key=own.key, socket=frozen.getsockname()
             )

@@ -10,7 +10,7 @@ from typing import Any, cast
 import pytest
 from cryptography import x509
 
-from kajitori.apiserver.authn.rotation import STORE_AUTHORITY, Rotation
+from kajitori.apiserver.authn.rotation import STORE_CA, Rotation
 from kajitori.apiserver.bootstrap.server_registration import lease_name
 from kajitori.app.commands.up import up
 from kajitori.cli.interface import CommandError, UpOptions
@@ -216,7 +216,7 @@ def test_local_member_is_tried_first(layout: Layout) -> None:
 
 def test_member_restarts_only_when_a_ca_is_removed(layout: Layout) -> None:
     """A new one is vouched for by the one before, so that the member's neighbours may use it."""
-    rotation, now_s = Rotation(layout.pki, STORE_AUTHORITY), 1_800_000_000.0
+    rotation, now_s = Rotation(layout.pki, STORE_CA), 1_800_000_000.0
     steps = (lambda: rotation.begin(now_s), lambda: rotation.switch(now_s), rotation.finish)
     trust.note_trusted(layout)
     found = []

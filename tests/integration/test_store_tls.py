@@ -21,10 +21,10 @@ def make_certificates(folder: Path) -> None:
     def openssl(*arguments: str) -> None:
         subprocess.run(["openssl", *arguments], cwd=folder, check=True, capture_output=True)
 
-    for authority in ("ca", "other-ca"):
+    for ca in ("ca", "other-ca"):
         openssl(
-            *("req", "-x509", *NEW_KEY, "-nodes", "-days", "2", "-subj", f"/CN={authority}"),
-            *("-keyout", f"{authority}.key", "-out", f"{authority}.pem"),
+            *("req", "-x509", *NEW_KEY, "-nodes", "-days", "2", "-subj", f"/CN={ca}"),
+            *("-keyout", f"{ca}.key", "-out", f"{ca}.pem"),
         )
     (folder / "names").write_text("subjectAltName=IP:127.0.0.1\n")
     for name in ("server", "client"):

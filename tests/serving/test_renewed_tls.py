@@ -11,12 +11,12 @@ NOW_S = 1_800_000_000.0
 
 
 def test_new_handshakes_see_the_renewed_certificate_and_open_connections_go_on(tmp_path: Path) -> None:
-    authority = pki.create_authority("test", NOW_S)
+    issuer = pki.create_ca("test", NOW_S)
     certificate, key, ca = (tmp_path / name for name in ("node.crt", "node.key", "ca.crt"))
-    ca.write_bytes(authority.certificate)
+    ca.write_bytes(issuer.certificate)
 
     def write(name: str) -> None:
-        pair = pki.issue_serving(authority, name, ("127.0.0.1",), NOW_S)
+        pair = pki.issue_serving(issuer, name, ("127.0.0.1",), NOW_S)
         key.write_bytes(pair.key)
         certificate.write_bytes(pair.certificate)
 

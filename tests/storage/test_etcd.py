@@ -7,7 +7,7 @@ import grpc
 import grpc.aio
 import pytest
 
-from kajitori.apiserver.authn.pki import create_authority, issue_client
+from kajitori.apiserver.authn.pki import create_ca, issue_client
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_api import rpc_pb2 as pb
@@ -46,8 +46,8 @@ def test_a_certificate_without_its_key_is_rejected(tmp_path):
 
 
 def test_certificates_are_reloaded_when_certificate_and_key_match_again(tmp_path):
-    authority = create_authority("ca", 1_800_000_000.0)
-    before, after = (issue_client(authority, "client", (), 1_800_000_000.0) for _ in range(2))
+    ca = create_ca("ca", 1_800_000_000.0)
+    before, after = (issue_client(ca, "client", (), 1_800_000_000.0) for _ in range(2))
     certificate, key = tmp_path / "client.crt", tmp_path / "client.key"
 
     async def main():

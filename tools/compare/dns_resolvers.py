@@ -16,7 +16,7 @@ import dns.rcode
 import dns.rdatatype
 import dns.rrset
 
-from kajitori.apiserver.authn.pki import Pair, create_authority, issue_serving
+from kajitori.apiserver.authn.pki import Pair, create_ca, issue_serving
 
 ADDRESS = "127.0.0.1"
 TLS_NAME = "dot.test"
@@ -54,7 +54,7 @@ class Resolver:
                 response.answer.append(dns.rrset.from_text(name, _TTL_S, "IN", "CNAME", str(owner)))
             response.answer.append(dns.rrset.from_text_list(owner, _TTL_S, "IN", kind, data[kind]))
         if not response.answer and response.rcode() != dns.rcode.SERVFAIL:
-            response.authority.append(dns.rrset.from_text(".", _TTL_S, "IN", "SOA", f"ns. me. 1 1 1 1 {_TTL_S}"))
+            response.ca.append(dns.rrset.from_text(".", _TTL_S, "IN", "SOA", f"ns. me. 1 1 1 1 {_TTL_S}"))
         limit = max(query.payload, 512) if transport == "udp" else 65535
         return response.to_wire(max_size=limit, prefer_truncation=True)
 
@@ -79,8 +79,8 @@ class _Datagrams(asyncio.DatagramProtocol):
             self._transport.sendto(response, address)
 
 
-def _server_context(authority: Pair) -> ssl.SSLContext:
-    pair, context = issue_serving(authority, TLS_NAME, [TLS_NAME], time.time()), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+def _server_context(ca: Pair) -> ssl.SSLContext:
+    pair, context = issue_serving(ca, TLS_NAME, [TLS_NAME], time.time()), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     with tempfile.TemporaryDirectory() as folder:
         (file := Path(folder) / "server.pem").write_bytes(pair.certificate + pair.key)
         context.load_cert_chain(file)
@@ -89,8 +89,8 @@ def _server_context(authority: Pair) -> ssl.SSLContext:
 
 @contextlib.asynccontextmanager
 async def resolver(number: int) -> AsyncIterator[Resolver]:
-    authority = create_authority("dns-ca.test", time.time())
-    made = Resolver(number, ca=authority.certificate.decode())
+    ca = create_ca("dns-ca.test", time.time())
+    made = Resolver(number, ca=ca.certificate.decode())
     while True:
         plain = await asyncio.start_server(partial(made.serve, "tcp"), ADDRESS, 0)
         made.port = plain.sockets[0].getsockname()[1]
@@ -101,7 +101,7 @@ async def resolver(number: int) -> AsyncIterator[Resolver]:
             break
         except OSError:  # the port is taken for UDP
             plain.close()
-    encrypted = await asyncio.start_server(partial(made.serve, "tls"), ADDRESS, 0, ssl=_server_context(authority))
+    encrypted = await asyncio.start_server(partial(made.serve, "tls"), ADDRESS, 0, ssl=_server_context(ca))
     made.tls_port = encrypted.sockets[0].getsockname()[1]
     try:
         yield made

@@ -153,10 +153,10 @@ async def served() -> AsyncIterator[Served]:
             def der(pair: pki.Pair) -> bytes:
                 return x509.load_pem_x509_certificate(pair.certificate).public_bytes(serialization.Encoding.DER)
 
-            authority = secured.keys.authority
+            ca = secured.keys.ca
 
             def verified(user: str, *groups: str) -> tuple[bytes, ...]:
-                return der(pki.issue_client(authority, user, groups, clock.now())), der(authority)
+                return der(pki.issue_client(ca, user, groups, clock.now())), der(ca)
 
             identities: dict[str, Sequence[bytes]] = {
                 "root": verified("kubernetes-admin", "system:masters"),
@@ -164,7 +164,7 @@ async def served() -> AsyncIterator[Served]:
                 "node": verified("system:node:node-1", "system:nodes"),
                 "nobody": (),
                 "odd": verified("system:node:", "a,b", "\u00e9"),
-                "broken": (verified("stranger")[0][:200], der(authority)),
+                "broken": (verified("stranger")[0][:200], der(ca)),
                 "unverified": verified("kubernetes-admin", "system:masters")[:1],
             }
             yield Served(secured.server, clock, identities)

@@ -31,7 +31,7 @@ from kajitori.apiserver.flow.conditions import DanglingConditions
 from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
-from kajitori.apiserver.http.local_connection import Authorities
+from kajitori.apiserver.http.local_connection import CAs
 from kajitori.apiserver.http.protocol import Application
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.journal.forwarding import forwarded
@@ -251,13 +251,13 @@ class ApiServer:
         """Listen at one address or several; returns the port (port 0 takes a free one). Raises OSError."""
         return await self._http.start(host, port, tls)
 
-    async def serve_locally(self, path: Path, authorities: Authorities) -> None:
+    async def serve_locally(self, path: Path, cas: CAs) -> None:
         """Listen on a Unix socket too, for this process's own user. Raises OSError."""
-        await self._http.start_locally(path, authorities)
+        await self._http.start_locally(path, cas)
 
-    def serve_handed_over(self, channel: socket.socket, tls: ssl.SSLContext, authorities: Authorities) -> None:
+    def serve_handed_over(self, channel: socket.socket, tls: ssl.SSLContext, cas: CAs) -> None:
         """Serve the connections that the server's main process accepts, instead of listening."""
-        self._http.start_handed_over(channel, tls, authorities)
+        self._http.start_handed_over(channel, tls, cas)
 
     async def stop(self, until: Awaitable[object] | None = None) -> None:
         """Report not ready, finish the requests in flight, end the watches, and close the cache. The storage stays

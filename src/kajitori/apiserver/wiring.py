@@ -54,7 +54,7 @@ from kajitori.apiserver.bootstrap.apply import bootstrap
 from kajitori.apiserver.bootstrap.cluster import ClusterFacts
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.policy import node_rules
-from kajitori.apiserver.certificates.signer import LIFETIME_MAX_S, Authorities, CertificateSigner
+from kajitori.apiserver.certificates.signer import LIFETIME_MAX_S, CAs, CertificateSigner
 from kajitori.apiserver.certificates.signing_requests import SigningRequestHooks
 from kajitori.apiserver.customresources import definitions
 from kajitori.apiserver.discovery.component_status import ComponentStatuses
@@ -132,8 +132,8 @@ class SecurityConfig:
     auditor: Auditor | None = None
     signing_s: int = LIFETIME_MAX_S
     """The longest life of a certificate that is signed on request."""
-    signing_authorities: Authorities | None = None
-    """Authorities that sign those, instead of the PKI's own."""
+    signing_cas: CAs | None = None
+    """CAs that sign those, instead of the PKI's own."""
     others_do: frozenset[str] = frozenset()
     """Loops that do not run here, by their names in `build`."""
     plugins_on: frozenset[str] = frozenset()
@@ -174,7 +174,7 @@ class Security:
     auditor: Auditor | None
     families: Sequence[Family]
     trust_files: tuple[Path, ...]
-    """The authorities of clients, and the keys of service account tokens."""
+    """The CAs of clients, and the keys of service account tokens."""
     _take_keys: Callable[[], None]
     _begin: Callable[[], Coroutine[Any, Any, None]]
     _loops: Mapping[str, Callable[[], Coroutine[Any, Any, None]]]
@@ -265,9 +265,9 @@ def build(
     claims = ServiceClaims(objects, clock, numbers_of, config.worker_group)
     services = ServiceHooks(objects, config.service_cidrs, rng, claims, config.node_ports)
     ledger = QuotaLedger(objects, registry, clock)
-    own_keys, authorities = TokenKeys(config.pki.directory), config.pki.directory / "ca.crt"
+    own_keys, cas = TokenKeys(config.pki.directory), config.pki.directory / "ca.crt"
     issuer = TokenIssuer(config.signing_key or own_keys.signing(), config.issuers[0])
-    legacy = LegacyTokens(objects, issuer, authorities.read_bytes)
+    legacy = LegacyTokens(objects, issuer, cas.read_bytes)
 
     def take_keys() -> None:
         own = own_keys.signing()
@@ -315,7 +315,7 @@ def build(
         partial(signing_pair, config.pki.directory / "ca"),
         clock,
         config.signing_s,
-        config.signing_authorities,
+        config.signing_cas,
         config.pki.serving.certificate,
     )
     loops: dict[str, Callable[[], Coroutine[Any, Any, None]]] = {
@@ -413,7 +413,7 @@ def _policy_hooks(
 def _facts(config: SecurityConfig, trust: Trust, *, has_pod_groups: bool) -> ClusterFacts:
     joining = config.joining
     if joining is not None:
-        joining = replace(joining, authority=(config.pki.directory / "ca.crt").read_bytes())
+        joining = replace(joining, ca=(config.pki.directory / "ca.crt").read_bytes())
     return ClusterFacts(
         address=config.advertised_address,
         port=config.port,

@@ -14,7 +14,7 @@ from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, annotations_of, condition_is, name_of
 from kajitori.api.objects.machines import SIMULATED_PREFIX
-from kajitori.apiserver.authn.rotation import STORE_AUTHORITY
+from kajitori.apiserver.authn.rotation import STORE_CA
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.datadir.layout import Layout
@@ -36,14 +36,14 @@ def fingerprints(pki: Path) -> tuple[str, ...]:
     CA of the embedded etcd too; servers of older versions know only the other one."""
     common = fingerprint(pki)
     try:
-        return fingerprint_of((pki / "ca.crt").read_bytes() + (pki / f"{STORE_AUTHORITY}.crt").read_bytes()), common
+        return fingerprint_of((pki / "ca.crt").read_bytes() + (pki / f"{STORE_CA}.crt").read_bytes()), common
     except FileNotFoundError:
         return (common,)
 
 
-def fingerprint_of(authorities: bytes) -> str:
+def fingerprint_of(cas: bytes) -> str:
     """It depends on their order, because the first one signs."""
-    return hashlib.sha256(authorities).hexdigest()[:16]
+    return hashlib.sha256(cas).hexdigest()[:16]
 
 
 async def annotate(client: Client, node: str, annotation: str, value: str | None) -> None:

@@ -46,11 +46,11 @@ class _Stage:
     act: Callable[[], None]
 
 
-class AuthorityRotation:
+class CARotation:
     """The steps for the files of this machine."""
 
     def __init__(self, pki: Path, clock: Clock) -> None:
-        self._authorities = rotations(pki)
+        self._cas = rotations(pki)
         self._keys = TokenKeys(pki)
         self._clock = clock
 
@@ -62,21 +62,21 @@ class AuthorityRotation:
             _Stage("reissuing all certificates with the new CAs", self._switch),
             _Stage("removing the old CAs from the trust bundles", self._finish),
         )
-        signing = any(rotation.step() is Step.SIGNING for rotation in self._authorities)
+        signing = any(rotation.step() is Step.SIGNING for rotation in self._cas)
         return stages[1:] if signing else stages
 
     def _begin(self) -> None:
-        for rotation in self._authorities:
+        for rotation in self._cas:
             rotation.begin(self._clock.now())
         self._keys.begin()
 
     def _switch(self) -> None:
-        for rotation in self._authorities:
+        for rotation in self._cas:
             rotation.switch(self._clock.now())
         self._keys.switch(self._clock.now())
 
     def _finish(self) -> None:
-        for rotation in self._authorities:
+        for rotation in self._cas:
             if rotation.step() is Step.SIGNING:
                 rotation.finish()
 
@@ -107,7 +107,7 @@ async def _rotate(layout: Layout, record: ClusterRecord, without: Sequence[str],
 
 
 async def _in_stages(client: Client, layout: Layout, record: ClusterRecord, followers: Followers, clock: Clock) -> None:
-    stages = AuthorityRotation(layout.pki, clock).stages()
+    stages = CARotation(layout.pki, clock).stages()
     await _patiently(lambda: lead(client, record.node_names), clock)
     for left, stage in zip(range(len(stages), 0, -1), stages, strict=True):
         progress(f"{4 - left}/3 {stage.title}")

@@ -21,7 +21,7 @@ from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.core import SECRET
 from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.authn.pki_files import write_pair, write_secret
-from kajitori.apiserver.authn.rotation import AUTHORITIES, SHARED_FILES, STORE_AUTHORITY, Rotation
+from kajitori.apiserver.authn.rotation import CAS, SHARED_FILES, STORE_CA, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
 from kajitori.certificates.ca_followers import FOLLOWED, annotate, fingerprints, wanted_of
 from kajitori.cli.interface import CommandError
@@ -43,7 +43,7 @@ _TIMEOUT_S, _PAUSE_S = 10.0, 1.0
 
 def _ciphers(pki: Path) -> Iterator[AESGCM]:
     """One for the present key, and one for the replaced key as long as there is one."""
-    for name in (f"{STORE_AUTHORITY}.key", f"{STORE_AUTHORITY}-before.key"):
+    for name in (f"{STORE_CA}.key", f"{STORE_CA}-before.key"):
         if (pki / name).exists():
             derived = HKDF(hashes.SHA256(), _KEY_BYTES, salt=None, info=b"kajitori authorities")
             yield AESGCM(derived.derive((pki / name).read_bytes()))
@@ -75,13 +75,13 @@ def install(pki: Path, copies: Iterable[bytes]) -> None:
     found = _unseal(pki, copies)
     new = {name: found[name].encode() for name in SHARED_FILES if name in found}
     # A server of an older version does not send the CA of etcd.
-    sent = [name for name in reversed(AUTHORITIES) if f"{name}.crt" in new]
-    authorities = {name: Pair(new.pop(f"{name}.crt"), new.pop(f"{name}.key")) for name in sent}
+    sent = [name for name in reversed(CAS) if f"{name}.crt" in new]
+    cas = {name: Pair(new.pop(f"{name}.crt"), new.pop(f"{name}.key")) for name in sent}
     if new["sa.key"] != (pki / "sa.key").read_bytes():
         TokenKeys(pki).forget_next()
     for name, content in new.items():
         _write(pki / name, content)
-    for name, pair in authorities.items():
+    for name, pair in cas.items():
         if pair.key != (pki / f"{name}.key").read_bytes():
             # An interruption between certificate and key is mended as that of a rotation here.
             write_pair(pki / f"{name}-next", pair)
@@ -97,7 +97,7 @@ def _write(path: Path, content: bytes) -> None:
 async def publish(client: Client, pki: Path) -> None:
     """Offer this server's CAs to the others; without an etcd there are none. Raises StatusError,
     Disconnected."""
-    if not (pki / f"{STORE_AUTHORITY}.key").exists():
+    if not (pki / f"{STORE_CA}.key").exists():
         return
     copies = [base64.b64encode(sealed).decode() for sealed in seal(pki)]
     data = dict(zip(_FIELDS, copies, strict=False))

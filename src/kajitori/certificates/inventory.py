@@ -40,7 +40,7 @@ class Certificate:
     signer: str
     begins_s: float
     ends_s: float
-    is_authority: bool
+    is_ca: bool
     renewal_s: float | None
     """When the cluster renews it by itself; None if it does not."""
     renewed_by: str = ""
@@ -62,7 +62,7 @@ class Certificate:
 
 def certificates_of(layout: Layout, record: ClusterRecord) -> list[Certificate]:
     """The cluster's own, CAs first, and those that options of `up` name. Unreadable files are left out."""
-    authorities: list[tuple[Path, x509.Certificate]] = []
+    cas: list[tuple[Path, x509.Certificate]] = []
     issued: list[tuple[Path, x509.Certificate]] = []
     for path in sorted(layout.pki.rglob("*.crt")):
         if _departed(layout, record, path) or path.name.endswith("-cross.crt"):
@@ -71,9 +71,9 @@ def certificates_of(layout: Layout, record: ClusterRecord) -> list[Certificate]:
         if bundle and not _signs(bundle[0]):
             issued.append((path, bundle[0]))  # the others only help clients to trust it
         else:
-            authorities += ((path, found) for found in bundle)
-    issuers = [found for _, found in authorities]
-    own = [_described(path, found, issuers, record) for path, found in (*authorities, *issued)]
+            cas += ((path, found) for found in bundle)
+    issuers = [found for _, found in cas]
+    own = [_described(path, found, issuers, record) for path, found in (*cas, *issued)]
     return [*own, *_given((*record.apiserver, *record.controllers))]
 
 
@@ -131,7 +131,7 @@ def _certificate(
         signer=_name(found.issuer) if found.issuer != found.subject else "self-signed",
         begins_s=found.not_valid_before_utc.timestamp(),
         ends_s=found.not_valid_after_utc.timestamp(),
-        is_authority=_signs(found),
+        is_ca=_signs(found),
         renewal_s=renewal_s,
         renewed_by=way,
         option=option,

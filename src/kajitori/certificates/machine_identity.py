@@ -21,7 +21,7 @@ from kajitori.network.family import family_of
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    authority: bytes
+    ca: bytes
     """The certificate of the cluster's CA, PEM."""
     client: Pair
     serving: Pair
@@ -51,13 +51,13 @@ def write_identity(layout: Layout, record: ClusterRecord, identity: Identity) ->
     """Raises OSError."""
     for folder in (layout.pki, layout.pki / "identities", layout.pki / "kubelets", layout.identity("any").parent):
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    write_secret(layout.pki / "ca.crt", identity.authority, mode=0o644)
+    write_secret(layout.pki / "ca.crt", identity.ca, mode=0o644)
     _write_pair(layout.pki / "identities" / record.joined_as, identity.client)
     _write_pair(kubelet_serving(layout, record.joined_as), identity.serving)
     write_servers(layout.servers, identity.servers)
     access = ClusterAccess(
         server=f"https://{HOST}:{PORT}",
-        certificate_authority=identity.authority,
+        certificate_authority=identity.ca,
         client_certificate=identity.client.certificate,
         client_key=identity.client.key,
     )

@@ -10,7 +10,7 @@ from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.authn.pki import Pair, names_of
 from kajitori.apiserver.authn.pki_files import read_pair
-from kajitori.apiserver.bootstrap.joining import AUTHORITIES, CLUSTER
+from kajitori.apiserver.bootstrap.joining import CAS, CLUSTER
 from kajitori.certificates.ca_followers import FOLLOWED, annotate, fingerprint_of, wanted_of
 from kajitori.certificates.inventory import is_from, node_renewal_s
 from kajitori.certificates.machine_identity import Identity, write_identity
@@ -54,17 +54,17 @@ async def renew_identity(
 ) -> None:
     """`client` acts as the node. Raises CommandError, StatusError, Disconnected."""
     node, names = record.joined_as, (record.joined_as, *record.node_addresses(record.joined_as))
-    found = replace(present, authority=await _authorities(client, node, clock) or present.authority)
-    now_s, known = clock.now(), x509.load_pem_x509_certificates(found.authority + present.authority)
-    earlier = [authority for authority in known if authority != known[0]]
+    found = replace(present, ca=await _cas(client, node, clock) or present.ca)
+    now_s, known = clock.now(), x509.load_pem_x509_certificates(found.ca + present.ca)
+    earlier = [ca for ca in known if ca != known[0]]
     if is_due(present.client, earlier, now_s):
         found = replace(found, client=await _renewed(client, node, CLIENT, clock, earlier))
     if is_due(present.serving, earlier, now_s, names):
         found = replace(found, serving=await _renewed(client, node, SERVING, clock, earlier, names))
     if found != present:
         write_identity(layout, record, found)
-    await annotate(client, node, FOLLOWED, fingerprint_of(found.authority))
-    if await wanted_of(client, node) not in ("", fingerprint_of(found.authority)):
+    await annotate(client, node, FOLLOWED, fingerprint_of(found.ca))
+    if await wanted_of(client, node) not in ("", fingerprint_of(found.ca)):
         raise CommandError("the CA rotation has not reached all servers: see `kajitori status` on them")
 
 
@@ -82,7 +82,7 @@ async def _renewed(
     while True:
         pair = await signed_pair(client, node, purpose, clock, names)
         found = x509.load_pem_x509_certificate(pair.certificate)
-        if not any(is_from(found, authority) for authority in earlier):
+        if not any(is_from(found, ca) for ca in earlier):
             return pair
         if clock.monotonic() > until_s:
             raise CommandError("a server still signs with an old CA: see `kajitori logs supervisor` on it")
@@ -113,19 +113,19 @@ def is_due(pair: Pair, earlier: Iterable[x509.Certificate], now_s: float, names:
     found = x509.load_pem_x509_certificate(pair.certificate)
     if found.not_valid_before_utc.timestamp() > now_s or node_renewal_s(found) <= now_s:
         return True
-    if any(is_from(found, authority) for authority in earlier):
+    if any(is_from(found, ca) for ca in earlier):
         return True
     return bool(names) and {str(name.value) for name in names_of(found)} != set(names)
 
 
-async def _authorities(client: Client, node: str, clock: Clock) -> bytes:
+async def _cas(client: Client, node: str, clock: Clock) -> bytes:
     """The CAs that the cluster publishes; empty if it is of a version that does not. If a server wants others
     than those, they are about to be published."""
     wanted = await wanted_of(client, node)
     until_s = clock.monotonic() + TIMEOUT_S
     while True:
         data = (await client.get(CONFIG_MAP, CLUSTER, "kube-system")).get("data") or {}
-        found = str(data.get(AUTHORITIES, "")).encode()
+        found = str(data.get(CAS, "")).encode()
         if not found or wanted in ("", fingerprint_of(found)) or clock.monotonic() > until_s:
             return found
         await clock.sleep(POLL_INTERVAL_S)

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import quote
 
-from kajitori.client.authorities import trusting
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.client.trusted_cas import trusting
 from kajitori.kit.clock import Clock
 
 # Projected tokens are rotated by the kubelet well before they expire; upstream's client reads them again as often.

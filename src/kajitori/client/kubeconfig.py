@@ -116,8 +116,8 @@ def _read(paths: Sequence[Path], context: str, *, runs_plugins: bool) -> Cluster
     if not cluster.text("server"):
         raise KubeconfigError(f"{path}: cluster {found.text('cluster')!r} has no server; add its URL")
     if runs_plugins and user.has("exec"):
-        authority = _encoded(_bytes(cluster, "certificate-authority"))
-        info = {"server": cluster.text("server"), "certificate-authority-data": authority}
+        ca = _encoded(_bytes(cluster, "certificate-authority"))
+        info = {"server": cluster.text("server"), "certificate-authority-data": ca}
         identity: dict[str, Any] = run_plugin(user.section("exec"), info)
         identity["impersonated"] = _impersonated(user, found.text("user"))
     else:

@@ -5,7 +5,7 @@ import socket
 from pathlib import Path
 
 from kajitori.apiserver.authn import pki, pki_files
-from kajitori.apiserver.authn.rotation import AUTHORITIES, settle
+from kajitori.apiserver.authn.rotation import CAS, settle
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.credentials.identities import CONTROL_PLANE, DNS, INGRESS, PROXY, SCHEDULER, SIMULATOR
@@ -47,7 +47,7 @@ def prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki.
     if not record.role.is_server:
         if (layout.pki / "ca.key").exists():
             # It lost power while it became a server. It would start as a mere node, and keep the cluster's keys.
-            forget_authorities(layout)
+            forget_cas(layout)
             layout.identity(record.joined_as).unlink(missing_ok=True)
         if not layout.identity(record.joined_as).exists():
             raise CommandError(
@@ -63,9 +63,9 @@ def prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki.
         raise CommandError(about_file(error, layout.root)) from error
 
 
-def forget_authorities(layout: Layout) -> None:
+def forget_cas(layout: Layout) -> None:
     """Delete the keys with which a machine that is no server would make itself any identity."""
-    for name in (*AUTHORITIES, "sa"):
+    for name in (*CAS, "sa"):
         for kind in ("", "-next", "-before"):
             (layout.pki / f"{name}{kind}.key").unlink(missing_ok=True)
 
@@ -85,8 +85,8 @@ def alternative_names(record: ClusterRecord) -> tuple[str, ...]:
 
 def _prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki.NewKey) -> None:
     settle(layout.pki, now_s)
-    authority = pki_files.ensure(layout.pki, alternative_names(record), now_s).authority
-    now_s = pki_files.credible(now_s, authority)
+    ca = pki_files.ensure(layout.pki, alternative_names(record), now_s).ca
+    now_s = pki_files.credible(now_s, ca)
     local = f"https://127.0.0.1:{record.port}"
     # The API load balancer of a joined machine listens on the loopback alone.
     place = LOOPBACK[0] if record.role.has_joined else record.api_address
@@ -100,12 +100,12 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki
 
     def identity(name: str, user: str, groups: tuple[str, ...], server: str, path: Path) -> None:
         if path == layout.kubeconfig:
-            pair = pki_files.ensure_person(identities / name, authority, user, groups, now_s, admin_key)
+            pair = pki_files.ensure_person(identities / name, ca, user, groups, now_s, admin_key)
         else:
-            pair = pki_files.ensure_client(identities / name, authority, user, groups, now_s)
+            pair = pki_files.ensure_client(identities / name, ca, user, groups, now_s)
         access = ClusterAccess(
             server=server,
-            certificate_authority=authority.certificate,
+            certificate_authority=ca.certificate,
             client_certificate=pair.certificate,
             client_key=pair.key,
             tls_server_name=certified if server == shared else "",
@@ -122,7 +122,7 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki
         identity(name, user, (), server, layout.identity(name))
     for node in record.node_names:
         identity(node, f"system:node:{node}", ("system:nodes",), shared, layout.identity(node))
-        _kubelet_serving(layout, authority, node, record.node_addresses(node), now_s)
+        _kubelet_serving(layout, ca, node, record.node_addresses(node), now_s)
 
 
 def kubelet_serving(layout: Layout, node: str) -> Path:
@@ -130,13 +130,13 @@ def kubelet_serving(layout: Layout, node: str) -> Path:
     return layout.pki / "kubelets" / node
 
 
-def _kubelet_serving(layout: Layout, authority: pki.Pair, node: str, addresses: tuple[str, ...], now_s: float) -> None:
+def _kubelet_serving(layout: Layout, ca: pki.Pair, node: str, addresses: tuple[str, ...], now_s: float) -> None:
     stem, sans = kubelet_serving(layout, node), (node, *addresses)
     stem.parent.mkdir(mode=0o700, exist_ok=True)
     pki_files.ensure_pair(
         stem,
-        authority,
+        ca,
         sans,
         now_s,
-        lambda: pki.issue_serving(authority, f"system:node:{node}", sans, now_s, "system:nodes"),
+        lambda: pki.issue_serving(ca, f"system:node:{node}", sans, now_s, "system:nodes"),
     )

@@ -14,8 +14,8 @@ def ensure_certificates(layout: Layout, record: ClusterRecord, now_s: float) -> 
     """Create what is missing, and renew what expires or has other addresses. Raises PkiError."""
     folder = layout.pki / "etcd"
     folder.mkdir(mode=0o700, exist_ok=True)
-    authority = pki_files.ensure_authority(folder, "ca", "etcd-ca", now_s)
-    now_s = pki_files.credible(now_s, authority)
+    ca = pki_files.ensure_ca(folder, "ca", "etcd-ca", now_s)
+    now_s = pki_files.credible(now_s, ca)
     name = member_name(record)
     names = tuple(dict.fromkeys(("localhost", LOOPBACK, "::1", member_address(record), name, socket.gethostname())))
 
@@ -24,13 +24,13 @@ def ensure_certificates(layout: Layout, record: ClusterRecord, now_s: float) -> 
 
     for purpose in ("server", "peer"):
         pki_files.ensure_pair(
-            folder / purpose, authority, names, now_s, lambda: vouched(pki.issue_peer(authority, name, names, now_s))
+            folder / purpose, ca, names, now_s, lambda: vouched(pki.issue_peer(ca, name, names, now_s))
         )
     pki_files.ensure_pair(
         layout.pki / "apiserver-etcd-client",
-        authority,
+        ca,
         (),
         now_s,
-        lambda: vouched(pki.issue_client(authority, CLIENT, (), now_s)),
+        lambda: vouched(pki.issue_client(ca, CLIENT, (), now_s)),
         pki.subject_of(CLIENT, ()),
     )

@@ -33,7 +33,7 @@ class KubeletConfig:
     """PEM; without it the node serves no API of its own (no logs, no exec)."""
     serving_key: Path | None = None
     client_ca: Path | None = None
-    """The authority whose client certificates the node's API accepts."""
+    """The CA whose client certificates the node's API accepts."""
     listen_address: str = "0.0.0.0"  # noqa: S104 -- every address of its namespace, with client certificates only
     port: int = 10250
     debugging_handlers: bool = True

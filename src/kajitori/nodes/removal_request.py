@@ -15,7 +15,7 @@ from kajitori.api.objects.machines import AGREED, ASKED, REMOVED
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.credentials.identities import NODE_PARTS
-from kajitori.credentials.prepare import forget_authorities
+from kajitori.credentials.prepare import forget_cas
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import require_record, write_record
 from kajitori.host.processes import NOTIFY
@@ -60,7 +60,7 @@ async def watch_for_dismissal(cache: Cache, node: str) -> None:
 async def leave(layout: Layout, client: Client, node: str) -> None:
     """Forget the identity, agree, and stop everything on this machine. Its data stays until `down --purge`."""
     if (record := require_record(layout)).role.is_server:
-        forget_authorities(layout)
+        forget_cas(layout)
         write_record(layout, replace(record, control_plane=False))
     for name in (node, *NODE_PARTS):
         layout.identity(name).unlink(missing_ok=True)

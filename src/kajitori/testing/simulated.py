@@ -132,7 +132,7 @@ async def simulated_cluster(
             client, binder, kubelets = (
                 LocalClient(secured.server, component=name) for name in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR)
             )
-            root_ca_pem = secured.keys.authority.certificate.decode()
+            root_ca_pem = secured.keys.ca.certificate.decode()
             settings = Settings(
                 root_ca_pem=root_ca_pem,
                 node_grace_s=5 * heartbeat_s,

@@ -1,4 +1,4 @@
-"""An API server behind ours: a complete one in this process, over TLS, which trusts the front proxy's authority."""
+"""An API server behind ours: a complete one in this process, over TLS, which trusts the front proxy's CA."""
 
 import asyncio
 import base64
@@ -59,15 +59,15 @@ class Behind:
         self.storage = MemoryStorage()
         self.server = ApiServer(self.storage, Registry((core.NAMESPACE, FLUNDER)), clock)
         self.http = HttpServer(self._answer, clock, Limits())
-        authority = pki.create_authority("wardle-ca", time.time())
+        ca = pki.create_ca("wardle-ca", time.time())
         name = f"{WHERE['name']}.{WHERE['namespace']}.svc"
-        pair = pki.issue_serving(authority, name, [name], time.time())
+        pair = pki.issue_serving(ca, name, [name], time.time())
         (folder / "wardle.crt").write_bytes(pair.certificate)
         (folder / "wardle.key").write_bytes(pair.key)
         self.context = server_context(
             folder / "wardle.crt", folder / "wardle.key", keys.directory / "front-proxy-ca.crt"
         )
-        self.bundle = base64.b64encode(authority.certificate).decode()
+        self.bundle = base64.b64encode(ca.certificate).decode()
         self.port = 0
 
     async def _answer(self, request: Request) -> Response:
@@ -285,7 +285,7 @@ def test_a_server_that_fails_or_is_not_trusted_fails_the_discovery_check(tmp_pat
         w.behind.reject = False
         await w.client.patch(API_SERVICE, NAME, {"spec": {"versionPriority": 400}})
         await w.condition(NAME, "Passed")
-        other = base64.b64encode(pki.create_authority("other", time.time()).certificate).decode()
+        other = base64.b64encode(pki.create_ca("other", time.time()).certificate).decode()
         await w.client.patch(API_SERVICE, NAME, {"spec": {"caBundle": other}})
         assert "signed by unknown authority" in (await w.condition(NAME, "FailedDiscoveryCheck"))["message"]
         await w.client.patch(API_SERVICE, NAME, {"spec": {"caBundle": None, "insecureSkipTLSVerify": True}})
@@ -416,7 +416,7 @@ def test_an_upgrade_is_passed_through_with_the_identity(tmp_path: Path) -> None:
 
         await w.behind.http.drain(0)
         backend = await asyncio.start_server(echo, "127.0.0.1", w.behind.port, ssl=w.behind.context)
-        admin = pki_files.ensure_client(tmp_path / "admin", w.keys.authority, "jane", ("system:masters",), time.time())
+        admin = pki_files.ensure_client(tmp_path / "admin", w.keys.ca, "jane", ("system:masters",), time.time())
         assert admin.certificate
         tls = server_context(tmp_path / "apiserver.crt", tmp_path / "apiserver.key", tmp_path / "ca.crt")
         port = await w.server.serve("127.0.0.1", 0, tls)

@@ -28,13 +28,13 @@ class World:
     def __init__(self, *, anonymous: bool = True) -> None:
         self.clock = VirtualClock()
         self.objects = FakeObjects(self.clock.now())
-        self.authority = pki.create_authority("kubernetes", self.clock.now())
+        self.ca = pki.create_ca("kubernetes", self.clock.now())
         self.key = SigningKey(pki.create_signing_key())
         self.issuer = TokenIssuer(self.key, ISSUER)
         self.account = self.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
         accounts = ServiceAccountAuthenticator(Keyring([self.key]), [ISSUER], AUDIENCES, self.objects, self.clock)
         self.chain = AuthenticatorChain(
-            CertificateAuthenticator(self.clock, Anchors(self.authority.certificate)),
+            CertificateAuthenticator(self.clock, Anchors(self.ca.certificate)),
             [accounts, OpaqueTokens(BootstrapTokens(self.objects, self.clock).authenticate, AUDIENCES)],
             Anonymous(anonymous),
             accounts.remembered,
@@ -44,7 +44,7 @@ class World:
         return self.issuer.issue(self.account, AUDIENCES[:1], 3600, self.clock.now(), **bound)  # type: ignore[arg-type]
 
     def ask(self, token: str = "", certificate: bytes | None = None, *, verified: bool = True) -> User:
-        chain = (certificate, _der(self.authority.certificate)) if certificate is not None and verified else ()
+        chain = (certificate, _der(self.ca.certificate)) if certificate is not None and verified else ()
         credentials = Credentials(certificate, token, chain)
         return self.chain.known(credentials) or asyncio.run(self.chain.authenticate(credentials))
 
@@ -64,9 +64,7 @@ def test_request_without_credentials_is_anonymous_unless_disabled() -> None:
 
 def test_certificate_names_user_and_groups_until_it_expires() -> None:
     world = World()
-    der = _der(
-        pki.issue_client(world.authority, "kubernetes-admin", ("system:masters", "ops"), world.clock.now()).certificate
-    )
+    der = _der(pki.issue_client(world.ca, "kubernetes-admin", ("system:masters", "ops"), world.clock.now()).certificate)
     user = world.ask(certificate=der)
     assert (user.name, user.groups) == ("kubernetes-admin", ("system:masters", "ops", "system:authenticated"))
     asyncio.run(world.clock.advance(366 * 86400))
@@ -77,15 +75,13 @@ def test_certificate_names_user_and_groups_until_it_expires() -> None:
 def test_serving_certificate_does_not_authenticate() -> None:
     world = World()
     with pytest.raises(Unauthorized):
-        world.ask(
-            certificate=_der(pki.issue_serving(world.authority, "kube-apiserver", ["a"], world.clock.now()).certificate)
-        )
+        world.ask(certificate=_der(pki.issue_serving(world.ca, "kube-apiserver", ["a"], world.clock.now()).certificate))
 
 
 def test_unverified_certificate_does_not_authenticate() -> None:
     world = World()
-    ours = _der(pki.issue_client(world.authority, "jane", (), world.clock.now()).certificate)
-    theirs = pki.create_authority("kubernetes", world.clock.now())
+    ours = _der(pki.issue_client(world.ca, "jane", (), world.clock.now()).certificate)
+    theirs = pki.create_ca("kubernetes", world.clock.now())
     forged = _der(pki.issue_client(theirs, "kubernetes-admin", ("system:masters",), world.clock.now()).certificate)
     for certificate, verified in ((ours, False), (forged, False), (forged, True)):
         with pytest.raises(Unauthorized):

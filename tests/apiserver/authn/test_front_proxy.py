@@ -24,15 +24,15 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 
 NOW_S = VirtualClock().now()
-OURS = pki.create_authority("kubernetes", NOW_S)
-PROXIES = pki.create_authority("front-proxy-ca", NOW_S)
+OURS = pki.create_ca("kubernetes", NOW_S)
+PROXIES = pki.create_ca("front-proxy-ca", NOW_S)
 NAMES = ("front-proxy-client",)
 JANE = {"x-remote-user": "jane", "x-remote-group": "devs\nops, too", "x-remote-uid": "u-1"}
 
 
 @cache
-def client(authority: pki.Pair, name: str, *groups: str) -> bytes:
-    pem = pki.issue_client(authority, name, groups, NOW_S).certificate
+def client(ca: pki.Pair, name: str, *groups: str) -> bytes:
+    pem = pki.issue_client(ca, name, groups, NOW_S).certificate
     return x509.load_pem_x509_certificate(pem).public_bytes(Encoding.DER)
 
 
@@ -41,12 +41,12 @@ def der_of(pair: pki.Pair) -> bytes:
 
 
 def chain_of(certificate: bytes | None) -> tuple[bytes, ...]:
-    """The certificate chain as TLS verifies it, if both authorities are trusted."""
+    """The certificate chain as TLS verifies it, if both CAs are trusted."""
     if certificate is None:
         return ()
     issuer = x509.load_der_x509_certificate(certificate).issuer
-    authorities = (der_of(OURS), der_of(PROXIES))
-    return certificate, next(der for der in authorities if x509.load_der_x509_certificate(der).subject == issuer)
+    cas = (der_of(OURS), der_of(PROXIES))
+    return certificate, next(der for der in cas if x509.load_der_x509_certificate(der).subject == issuer)
 
 
 @dataclass
@@ -101,7 +101,7 @@ def test_client_ca_certificate_is_never_a_proxy() -> None:
 
 
 def test_proxy_certificate_does_not_authenticate_as_a_user() -> None:
-    """The authority of proxies may sign certificates only for proxies."""
+    """The CA of proxies may sign certificates only for proxies."""
     with pytest.raises(Unauthorized):
         world().who(client(PROXIES, "kubernetes-admin", "system:masters"))
 
@@ -187,9 +187,9 @@ def test_intermediate_ca_is_verified_through_the_chain() -> None:
 
 def test_request_header_configuration_is_published(tmp_path) -> None:
     bundle = tmp_path / "clients.pem"
-    other = pki.create_authority("other", NOW_S)
+    other = pki.create_ca("other", NOW_S)
     bundle.write_bytes(other.certificate + PROXIES.certificate)
-    settings = TrustSettings(client_authorities=bundle, proxy_names=("a", "b"), headers=HeaderNames(uid=()))
+    settings = TrustSettings(client_cas=bundle, proxy_names=("a", "b"), headers=HeaderNames(uid=()))
     own, proxies = tmp_path / "ca.crt", tmp_path / "front-proxy-ca.crt"
     own.write_bytes(OURS.certificate)
     proxies.write_bytes(PROXIES.certificate)

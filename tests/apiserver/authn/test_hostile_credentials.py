@@ -40,7 +40,7 @@ def chain() -> AuthenticatorChain:
     objects = FakeObjects(clock.now())
     issuer = issuer_of_flags(OidcFlags(issuer_url=THEIRS, client_id="k"))
     return AuthenticatorChain(
-        CertificateAuthenticator(clock, Anchors(AUTHORITY.certificate)),
+        CertificateAuthenticator(clock, Anchors(CA.certificate)),
         [
             OpaqueTokens(StaticTokens({}).find, [OURS]),
             ServiceAccountAuthenticator(Keyring([KEY]), [OURS], [OURS], objects, clock),
@@ -103,11 +103,11 @@ def test_deeply_nested_token_is_rejected(part: int) -> None:
 @given(st.binary(min_size=1, max_size=80), st.integers(0, 10_000), st.integers(1, 255))
 def test_corrupt_certificate_is_rejected_or_yields_the_same_user(noise: bytes, place: int, flip: int) -> None:
     """TLS has verified the chain; a certificate that cannot be read here identifies nobody."""
-    assert rejected(Credentials(certificate=noise, chain=(noise, _der(AUTHORITY))))
+    assert rejected(Credentials(certificate=noise, chain=(noise, _der(CA))))
     der = bytearray(CERTIFICATE)
     der[place % len(der)] ^= flip
     try:
-        credentials = Credentials(certificate=bytes(der), chain=(bytes(der), _der(AUTHORITY)))
+        credentials = Credentials(certificate=bytes(der), chain=(bytes(der), _der(CA)))
         user = asyncio.run(chain().authenticate(credentials))
     except Unauthorized:
         return
@@ -122,5 +122,5 @@ def _der(pair: pki.Pair) -> bytes:
     return x509.load_pem_x509_certificate(pair.certificate).public_bytes(serialization.Encoding.DER)
 
 
-AUTHORITY = pki.create_authority("ca", VirtualClock().now())
-CERTIFICATE = _der(pki.issue_client(AUTHORITY, "jane", ("dev",), VirtualClock().now()))
+CA = pki.create_ca("ca", VirtualClock().now())
+CERTIFICATE = _der(pki.issue_client(CA, "jane", ("dev",), VirtualClock().now()))

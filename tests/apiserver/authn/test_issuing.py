@@ -13,17 +13,17 @@ DAY_S = 86_400.0
 
 @pytest.mark.parametrize("names", [(), ("api.test",), ("api.test", "10.0.0.1")])
 def test_a_certificate_carries_the_names_it_was_asked_for(names: tuple[str, ...]) -> None:
-    authority = pki.create_authority("test", NOW_S)
-    pair = pki.issue_serving(authority, "kube-apiserver", names, NOW_S)
+    ca = pki.create_ca("test", NOW_S)
+    pair = pki.issue_serving(ca, "kube-apiserver", names, NOW_S)
     found = pki.names_of(x509.load_pem_x509_certificate(pair.certificate))
     assert [str(name.value) for name in found] == list(names)
-    assert not pki.needs_reissue(pair.certificate, authority.certificate, names, NOW_S)
-    assert pki.needs_reissue(pair.certificate, authority.certificate, (*names, "other.test"), NOW_S)
+    assert not pki.needs_reissue(pair.certificate, ca.certificate, names, NOW_S)
+    assert pki.needs_reissue(pair.certificate, ca.certificate, (*names, "other.test"), NOW_S)
 
 
 def test_foreign_certificate_with_an_empty_san_list_has_no_names() -> None:
-    authority = pki.create_authority("test", NOW_S)
-    pair = pki.issue_serving(authority, "a", ("a.test",), NOW_S)
+    ca = pki.create_ca("test", NOW_S)
+    pair = pki.issue_serving(ca, "a", ("a.test",), NOW_S)
     der = x509.load_pem_x509_certificate(pair.certificate).public_bytes(pki.serialization.Encoding.DER)
     # The extension's value is an OCTET STRING around SEQUENCE { [2] "a.test" }. This changes the kind of name to an
     # unknown one.
@@ -38,7 +38,7 @@ def test_certificates_that_are_not_yet_valid_are_reissued(tmp_path: Path) -> Non
     mended = pki_files.ensure(tmp_path, ("api.test",), NOW_S + DAY_S)
     begins, ends = span(mended.serving)
     assert begins <= NOW_S + DAY_S < ends
-    assert mended.authority == made.authority
+    assert mended.ca == made.ca
 
 
 def test_clock_reset_to_1970_does_not_shorten_certificates(tmp_path: Path) -> None:
@@ -51,7 +51,7 @@ def test_clock_reset_to_1970_does_not_shorten_certificates(tmp_path: Path) -> No
 
 def test_certificates_tolerate_a_clock_set_to_local_time(tmp_path: Path) -> None:
     made = pki_files.ensure(tmp_path, ("api.test",), NOW_S)
-    for pair in (made.authority, made.serving, made.kubelet_client, made.front_proxy_authority):
+    for pair in (made.ca, made.serving, made.kubelet_client, made.front_proxy_ca):
         assert span(pair)[0] <= NOW_S - 14 * 3600
 
 
@@ -63,8 +63,8 @@ def test_expired_ca_error_mentions_the_clock(tmp_path: Path) -> None:
 
 def test_keys_are_written_in_the_form_that_every_client_reads() -> None:
     """The fabric8 client for Java takes `PRIVATE KEY` for an RSA key."""
-    authority = pki.create_authority("test", NOW_S)
-    pair = pki.issue_client(authority, "admin", ("system:masters",), NOW_S)
+    ca = pki.create_ca("test", NOW_S)
+    pair = pki.issue_client(ca, "admin", ("system:masters",), NOW_S)
     assert pair.key.startswith(b"-----BEGIN EC PRIVATE KEY-----\n")
 
 

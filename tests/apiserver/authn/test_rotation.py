@@ -1,4 +1,4 @@
-"""An authority and the key of tokens are replaced, and nobody who trusts the old or the new one notices."""
+"""A CA and the key of tokens are replaced, and nobody who trusts the old or the new one notices."""
 
 import ssl
 import time
@@ -18,11 +18,11 @@ def _bundle(folder: Path) -> bytes:
     return (folder / "ca.crt").read_bytes()
 
 
-def _trusts(folder: Path, authorities: bytes) -> bool:
-    """Whether a client with these authorities accepts the API server's certificate."""
+def _trusts(folder: Path, cas: bytes) -> bool:
+    """Whether a client with these CAs accepts the API server's certificate."""
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     server.load_cert_chain(folder / "apiserver.crt", folder / "apiserver.key")
-    client = ssl.create_default_context(cadata=authorities.decode())
+    client = ssl.create_default_context(cadata=cas.decode())
     to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
     ours = client.wrap_bio(to_client, to_server, server_hostname=SANS[0])
     theirs = server.wrap_bio(to_server, to_client, server_side=True)
@@ -37,7 +37,7 @@ def _trusts(folder: Path, authorities: bytes) -> bool:
     return ours.version() is not None
 
 
-def test_clients_of_the_old_and_of_the_new_authority_trust_the_server_at_every_step(tmp_path: Path) -> None:
+def test_clients_of_the_old_and_of_the_new_ca_trust_the_server_at_every_step(tmp_path: Path) -> None:
     now_s = float(int(time.time()))  # TLS compares certificates with the real time
     pki_files.ensure(tmp_path, SANS, now_s)
     rotation, old = Rotation(tmp_path, "ca"), _bundle(tmp_path)
@@ -45,7 +45,7 @@ def test_clients_of_the_old_and_of_the_new_authority_trust_the_server_at_every_s
     rotation.begin(now_s)
     both = _bundle(tmp_path)
     assert rotation.step() is Step.TRUSTED
-    assert pki_files.ensure(tmp_path, SANS, now_s).authority.key == (tmp_path / "ca.key").read_bytes()
+    assert pki_files.ensure(tmp_path, SANS, now_s).ca.key == (tmp_path / "ca.key").read_bytes()
     assert _trusts(tmp_path, old) and _trusts(tmp_path, both)
     rotation.switch(now_s)
     assert rotation.step() is Step.SIGNING
@@ -57,7 +57,7 @@ def test_clients_of_the_old_and_of_the_new_authority_trust_the_server_at_every_s
     new = _bundle(tmp_path)
     assert both == old + new
     assert _trusts(tmp_path, old) and _trusts(tmp_path, new)
-    assert not _trusts(tmp_path, pki.create_authority("kubernetes", now_s).certificate)
+    assert not _trusts(tmp_path, pki.create_ca("kubernetes", now_s).certificate)
 
 
 def test_every_step_is_idempotent(tmp_path: Path) -> None:
@@ -109,7 +109,7 @@ def test_server_without_the_new_key_does_not_mistake_the_old_ca_for_the_new(tmp_
     assert old not in _bundle(tmp_path)
 
 
-def test_names_of_authorities_do_not_grow(tmp_path: Path) -> None:
+def test_names_of_cas_do_not_grow(tmp_path: Path) -> None:
     pki_files.ensure(tmp_path, SANS, NOW_S)
     rotation = Rotation(tmp_path, "ca")
     for day in range(3):

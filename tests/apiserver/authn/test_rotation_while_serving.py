@@ -1,4 +1,4 @@
-"""An API server whose authorities and token keys are replaced while it serves."""
+"""An API server whose CAs and token keys are replaced while it serves."""
 
 import asyncio
 from pathlib import Path
@@ -21,10 +21,10 @@ ACCOUNT = "kubernetes.io/service-account.name"
 
 
 def _shown(folder: Path) -> Credentials:
-    """A client certificate that the present authority has just signed, with its chain."""
-    authority = pki_files.signing_pair(folder / "ca")
-    client = pki.issue_client(authority, "jane", (), VirtualClock().now())
-    chain = [x509.load_pem_x509_certificate(pair.certificate) for pair in (client, authority)]
+    """A client certificate that the present CA has just signed, with its chain."""
+    ca = pki_files.signing_pair(folder / "ca")
+    client = pki.issue_client(ca, "jane", (), VirtualClock().now())
+    chain = [x509.load_pem_x509_certificate(pair.certificate) for pair in (client, ca)]
     ders = tuple(found.public_bytes(Encoding.DER) for found in chain)
     return Credentials(certificate=ders[0], chain=ders)
 

@@ -25,11 +25,11 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 
-AUTHORITY = pki.create_authority("kubernetes", VirtualClock().now())
+CA = pki.create_ca("kubernetes", VirtualClock().now())
 
 
 def chain(*tokens: TokenAuthenticator) -> AuthenticatorChain:
-    return AuthenticatorChain(CertificateAuthenticator(VirtualClock(), Anchors(AUTHORITY.certificate)), tokens)
+    return AuthenticatorChain(CertificateAuthenticator(VirtualClock(), Anchors(CA.certificate)), tokens)
 
 
 def who(authenticators: AuthenticatorChain, token: str) -> User:

@@ -10,8 +10,8 @@ from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.certificates.serving_names import are_own_names
 
-AUTHORITY = pki.create_authority("kubernetes", 1_800_000_000.0)
-SERVER = pki.issue_serving(AUTHORITY, "server", ("kubernetes", "10.96.0.1"), 1_800_000_000.0).certificate
+CA = pki.create_ca("kubernetes", 1_800_000_000.0)
+SERVER = pki.issue_serving(CA, "server", ("kubernetes", "10.96.0.1"), 1_800_000_000.0).certificate
 
 
 def node(name: str, address: str, machine: str = "") -> dict[str, Any]:

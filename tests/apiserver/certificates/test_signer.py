@@ -1,4 +1,4 @@
-"""Certificates signed with the cluster's authority."""
+"""Certificates signed with the cluster's CA."""
 
 import asyncio
 import base64
@@ -70,16 +70,16 @@ def settled(objects: FakeObjects, clock: VirtualClock, loop: Callable[[], Corout
 def sign(csr: dict[str, Any]) -> tuple[dict[str, Any], x509.Certificate | None]:
     clock = VirtualClock()
     objects = FakeObjects(clock.now())
-    authority = pki.create_authority("kubernetes", clock.now())
+    ca = pki.create_ca("kubernetes", clock.now())
     objects.put(CSR, csr)
-    settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: authority, clock).run)
+    settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock).run)
     stored = objects.cached(CSR, "r")
     assert stored is not None
     pem = stored["status"].get("certificate")
     if not pem:
         return stored, None
     certificate = x509.load_pem_x509_certificate(base64.b64decode(pem))
-    certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(authority.certificate))
+    certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(ca.certificate))
     return stored, certificate
 
 
@@ -98,7 +98,7 @@ def test_a_certificate_names_one_user_and_no_uid() -> None:
     asked += [(NameOID.COMMON_NAME, "system:node:n1"), (uid, "somebody's")]
     subject = x509.Name([x509.NameAttribute(kind, value) for kind, value in asked])
     parsed = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
-    pem = sign_request(pki.create_authority("kubernetes", 0.0), parsed, ["client auth"], 600, 0.0)
+    pem = sign_request(pki.create_ca("kubernetes", 0.0), parsed, ["client auth"], 600, 0.0)
     found = x509.load_pem_x509_certificate(pem).subject
     assert [(attribute.oid, attribute.value) for attribute in found] == asked[1:3]
 
@@ -163,9 +163,9 @@ def test_kubelet_serving_certificate_has_only_machine_names(name: x509.GeneralNa
 
 
 def test_custom_ca_signs_only_for_its_signer() -> None:
-    """The kind of its key does not matter: most company authorities have RSA keys."""
+    """The kind of its key does not matter: most company CAs have RSA keys."""
     clock = VirtualClock()
-    objects, own = FakeObjects(clock.now()), pki.create_authority("kubernetes", clock.now())
+    objects, own = FakeObjects(clock.now()), pki.create_ca("kubernetes", clock.now())
     key = rsa.generate_private_key(65537, 2048)
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "company")])
     now = datetime.fromtimestamp(clock.now(), UTC)
@@ -174,13 +174,13 @@ def test_custom_ca_signs_only_for_its_signer() -> None:
     company = builder.sign(key, hashes.SHA256())
     pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     pair = pki.Pair(company.public_bytes(serialization.Encoding.PEM), pem)
-    authorities = {KUBELET_SERVING: lambda: pair}
+    cas = {KUBELET_SERVING: lambda: pair}
     usages = ["server auth", "digital signature"]
     serving = request(KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"),))
     client = request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
     objects.put(CSR, serving)
     objects.put(CSR, {**client, "metadata": {"name": "client"}})
-    signer = CertificateSigner(objects, NodesMayRenew(), lambda: own, clock, authorities=authorities)
+    signer = CertificateSigner(objects, NodesMayRenew(), lambda: own, clock, cas=cas)
     settled(objects, clock, signer.run)
     stored, left = objects.cached(CSR, "r"), objects.cached(CSR, "client")
     assert stored is not None and left is not None
@@ -207,8 +207,8 @@ def test_signing_is_tried_again_when_the_store_fails() -> None:
     objects.put(CSR, request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True))
 
     async def scenario() -> None:
-        authority = pki.create_authority("kubernetes", clock.now())
-        signer = CertificateSigner(objects, NodesMayRenew(), lambda: authority, clock)
+        ca = pki.create_ca("kubernetes", clock.now())
+        signer = CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock)
         task = asyncio.ensure_future(signer.run())
         await clock.advance(10)
         task.cancel()
@@ -232,9 +232,9 @@ def test_concurrent_signature_or_denial_is_not_overwritten(approved: bool) -> No
             return await super().update(resource, name, namespace, change, **more)
 
     clock = VirtualClock()
-    objects, authority = Overtaken(clock.now()), pki.create_authority("kubernetes", clock.now())
+    objects, ca = Overtaken(clock.now()), pki.create_ca("kubernetes", clock.now())
     objects.put(CSR, request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=approved))
-    settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: authority, clock).run)
+    settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock).run)
     found = objects.cached(CSR, "r")
     assert found is not None
     assert found["status"].get("certificate", "first") == "first"
@@ -268,7 +268,7 @@ def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
     requester: dict[str, Any], ready: str, renewed_ago_s: int, metadata: dict[str, Any], reason: str
 ) -> None:
     clock = VirtualClock()
-    objects, authority = FakeObjects(clock.now()), pki.create_authority("kubernetes", clock.now())
+    objects, ca = FakeObjects(clock.now()), pki.create_ca("kubernetes", clock.now())
     conditions = [{"type": "Ready", "status": ready}]
     objects.put(NODE, {"metadata": {"name": "n1", **metadata}, "status": {"conditions": conditions}})
     renewed = {"renewTime": micro_timestamp(clock.now() - renewed_ago_s), "leaseDurationSeconds": 40}
@@ -277,7 +277,7 @@ def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
     objects.put(LEASE, {"metadata": {"name": "apiserver-1", "namespace": "kube-system", "annotations": at}, "spec": {}})
     csr = request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=False)
     objects.put(CSR, {**csr, "spec": csr["spec"] | requester})
-    settled(objects, clock, CertificateSigner(objects, TokensMayJoin(), lambda: authority, clock).run)
+    settled(objects, clock, CertificateSigner(objects, TokensMayJoin(), lambda: ca, clock).run)
     found = objects.cached(CSR, "r")
     assert found is not None
     assert [condition["reason"] for condition in found["status"]["conditions"]] == [reason]

@@ -128,8 +128,8 @@ def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
         assert not may("secrets", "site")
         tls = {"certificateRefs": [{"name": "site"}, {"name": "far", "namespace": "other"}]}
         made = gateway({"name": "https", "protocol": "HTTPS", "port": 443, "tls": tls})
-        authority = {"group": "", "kind": "ConfigMap", "name": "people"}
-        made["spec"]["tls"] = {"frontend": {"default": {"validation": {"caCertificateRefs": [authority]}}}}
+        ca = {"group": "", "kind": "ConfigMap", "name": "people"}
+        made["spec"]["tls"] = {"frontend": {"default": {"validation": {"caCertificateRefs": [ca]}}}}
         await plane.client.create(kinds.GATEWAY, made)
         await plane.virtual.advance(1)
         assert may("secrets", "site")

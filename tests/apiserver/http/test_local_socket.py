@@ -43,7 +43,7 @@ def test_socket_owner_is_served_as_a_local_client(tmp_path):
 
 
 NOW_S = SystemClock().now()
-CA, OTHER_CA = pki.create_authority("ca", NOW_S), pki.create_authority("ca", NOW_S)
+CA, OTHER_CA = pki.create_ca("ca", NOW_S), pki.create_ca("ca", NOW_S)
 ANNA, BEN = (pki.issue_client(CA, name, ("team",), NOW_S) for name in ("anna", "ben"))
 STRANGER = pki.issue_client(OTHER_CA, "anna", (), NOW_S)
 GREETING = Greeting("127.0.0.2", ANNA.certificate, ANNA.key)
@@ -65,9 +65,9 @@ def _served(folder, client):
         serving = pki.issue_serving(CA, "server", ("127.0.0.1",), NOW_S)
         for name, content in (("crt", serving.certificate), ("key", serving.key), ("ca", CA.certificate)):
             (folder / name).write_bytes(content)
-        tls = ServingTls(TlsSettings(shown=KeyPair(folder / "crt", folder / "key"), authorities=(folder / "ca",)))
+        tls = ServingTls(TlsSettings(shown=KeyPair(folder / "crt", folder / "key"), cas=(folder / "ca",)))
         server = HttpServer(_who, SystemClock())
-        await server.start_locally(folder / "api.sock", tls.authorities)
+        await server.start_locally(folder / "api.sock", tls.cas)
         try:
             return await client(await server.start("127.0.0.1", 0, tls.front))
         finally:

@@ -19,13 +19,13 @@ from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings, server_context
 from kajitori.apiserver.requests.response import Response
-from kajitori.client.authorities import trusting
+from kajitori.client.trusted_cas import trusting
 from kajitori.kit.clock import SystemClock
 
 START, END = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2020, 2100))
 
 
-def certificate(name, issuer=None, *, authority=False, end=END, purpose=None):
+def certificate(name, issuer=None, *, ca=False, end=END, purpose=None):
     """Returns a certificate and its key; it is signed by `issuer`, or by itself."""
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
@@ -38,7 +38,7 @@ def certificate(name, issuer=None, *, authority=False, end=END, purpose=None):
         .serial_number(x509.random_serial_number())
         .not_valid_before(START)
         .not_valid_after(end)
-        .add_extension(x509.BasicConstraints(ca=authority, path_length=None), critical=True)
+        .add_extension(x509.BasicConstraints(ca=ca, path_length=None), critical=True)
         .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), critical=False)
     )
     if purpose is not None:
@@ -58,19 +58,19 @@ def write(folder, name, pair):
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
     folder = tmp_path_factory.mktemp("pki")
-    ours, theirs = certificate("ours", authority=True), certificate("theirs", authority=True)
+    ours, theirs = certificate("ours", ca=True), certificate("theirs", ca=True)
     write(folder, "ca", ours)
     write(folder, "server", certificate("server", ours))
     write(folder, "jane", certificate("jane", ours))
     write(folder, "mallory", certificate("mallory", theirs))
     write(folder, "theirs", theirs)
-    write(folder, "namesake", certificate("namesake", certificate("ours", authority=True)))
+    write(folder, "namesake", certificate("namesake", certificate("ours", ca=True)))
     write(folder, "itself", certificate("itself"))
     write(folder, "below", certificate("below", certificate("no-authority", ours)))
     write(folder, "serving", certificate("serving", ours, purpose=ExtendedKeyUsageOID.SERVER_AUTH))
     write(folder, "other", certificate("other", ours))
     write(folder, "late", certificate("late", ours, end=START + datetime.timedelta(days=1)))
-    between = certificate("between", ours, authority=True)
+    between = certificate("between", ours, ca=True)
     write(folder, "deep", certificate("deep", between))
     with (folder / "deep.crt").open("ab") as chain:
         chain.write(between[0].public_bytes(serialization.Encoding.PEM))
@@ -140,7 +140,7 @@ def test_incomplete_handshake_times_out(folder):
 
 def serving(folder, **more):
     pair = KeyPair(folder / "server.crt", folder / "server.key")
-    return ServingTls(TlsSettings(shown=pair, authorities=(folder / "ca.crt",), **more))
+    return ServingTls(TlsSettings(shown=pair, cas=(folder / "ca.crt",), **more))
 
 
 def serve_with(tls, scenario):

@@ -164,8 +164,8 @@ def test_handshakes_that_fail_are_counted(tmp_path):
     from kajitori.apiserver.http.tls import server_context
 
     clock = SystemClock()
-    authority = pki.create_authority("ours", clock.now())
-    pair = pki.issue_serving(authority, "server", ["127.0.0.1"], clock.now())
+    ca = pki.create_ca("ours", clock.now())
+    pair = pki.issue_serving(ca, "server", ["127.0.0.1"], clock.now())
     (tmp_path / "s.crt").write_bytes(pair.certificate)
     (tmp_path / "s.key").write_bytes(pair.key)
 

@@ -22,17 +22,17 @@ from kajitori.testing.objects import FakeObjects
 
 
 def serving(folder: Path, name: str) -> tuple[pki.Pair, ssl.SSLContext]:
-    """An authority, and the TLS context of a webhook with this name."""
-    authority, now_s = pki.create_authority("hook-ca", time.time()), time.time()
-    pair = pki.issue_serving(authority, "hook", [name], now_s)
-    pki_files.ensure_pair(folder / "hook", authority, [name], now_s, lambda: pair)
+    """A CA, and the TLS context of a webhook with this name."""
+    ca, now_s = pki.create_ca("hook-ca", time.time()), time.time()
+    pair = pki.issue_serving(ca, "hook", [name], now_s)
+    pki_files.ensure_pair(folder / "hook", ca, [name], now_s, lambda: pair)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(folder / "hook.crt", folder / "hook.key")
-    return authority, context
+    return ca, context
 
 
 def test_a_service_is_reached_at_its_endpoint_under_its_own_name(tmp_path: Path) -> None:
-    authority, context = serving(tmp_path, "hook.default.svc")
+    ca, context = serving(tmp_path, "hook.default.svc")
     objects, heads = FakeObjects(), []
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -53,11 +53,11 @@ def test_a_service_is_reached_at_its_endpoint_under_its_own_name(tmp_path: Path)
         caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
         config = {
             "service": {**where, "path": "//check/"},
-            "caBundle": base64.b64encode(authority.certificate).decode(),
+            "caBundle": base64.b64encode(ca.certificate).decode(),
         }
         try:
             answer = await caller.call(config, b"hi", 5)
-            other = base64.b64encode(pki.create_authority("other", time.time()).certificate).decode()
+            other = base64.b64encode(pki.create_ca("other", time.time()).certificate).decode()
             with pytest.raises(CallFailed, match=r"https://hook\.default\.svc:443/check"):
                 await caller.call({**config, "caBundle": other}, b"hi", 5)
             return answer
@@ -69,10 +69,10 @@ def test_a_service_is_reached_at_its_endpoint_under_its_own_name(tmp_path: Path)
 
 
 def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
-    authority, context = serving(tmp_path, "127.0.0.1")
+    ca, context = serving(tmp_path, "127.0.0.1")
     context.verify_mode = ssl.CERT_OPTIONAL
-    context.load_verify_locations(cadata=authority.certificate.decode())
-    client = pki.issue_client(authority, "kube-apiserver", (), time.time())
+    context.load_verify_locations(cadata=ca.certificate.decode())
+    client = pki.issue_client(ca, "kube-apiserver", (), time.time())
     seen = []
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -89,7 +89,7 @@ def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
         caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
         certified = ClusterAccess(server="", client_certificate=client.certificate, client_key=client.key)
         for_jane = ClusterAccess(server="", token="t", impersonated=Impersonation("jane", groups=("dev", "ops")))
-        config = {"url": f"https://127.0.0.1:{port}/", "caBundle": base64.b64encode(authority.certificate).decode()}
+        config = {"url": f"https://127.0.0.1:{port}/", "caBundle": base64.b64encode(ca.certificate).decode()}
         try:
             await caller.call(config, b"{}", 5)
             for user in (ClusterAccess(server="", username="u", password="p"), certified, for_jane):
@@ -109,7 +109,7 @@ def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
 
 
 def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_path: Path) -> None:
-    authority, context = serving(tmp_path, "127.0.0.1")
+    ca, context = serving(tmp_path, "127.0.0.1")
     connections: list[asyncio.StreamWriter] = []
     answers = [b"1", b"2", b"3" * (ANSWER_BYTES_MAX + 1), b"4"]
 
@@ -124,7 +124,7 @@ def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_pa
     async def scenario() -> None:
         server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
         url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/x"
-        config = {"url": url, "caBundle": base64.b64encode(authority.certificate).decode()}
+        config = {"url": url, "caBundle": base64.b64encode(ca.certificate).decode()}
         objects = FakeObjects()
         caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
         assert await caller.call(config, b"", 5) == b"1"
@@ -145,7 +145,7 @@ def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_pa
 
 
 def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
-    authority, context = serving(tmp_path, "127.0.0.1")
+    ca, context = serving(tmp_path, "127.0.0.1")
     packed, bomb = gzip.compress(b"yes"), gzip.compress(b"x" * (ANSWER_BYTES_MAX + 1))
     answers = [
         b"HTTP/1.1 429 Too Many\r\nretry-after: 3\r\ncontent-length: 0\r\n\r\n",
@@ -174,7 +174,7 @@ def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
     async def scenario() -> list[str]:
         server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
         url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/x"
-        config = {"url": url, "caBundle": base64.b64encode(authority.certificate).decode()}
+        config = {"url": url, "caBundle": base64.b64encode(ca.certificate).decode()}
         objects = FakeObjects()
         caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), Hasty())
         assert await caller.call(config, b"{}", 5) == b"yes"

@@ -141,7 +141,7 @@ def test_client_ca_and_serving_certificate_flags(tmp_path: Path) -> None:
     assert usual.authentication.trust == TrustSettings()
     layout = Layout(tmp_path)
     tls = usual.tls.settings(layout, usual.authentication.trust)
-    assert tls.authorities == (layout.pki / "ca.crt", layout.pki / "front-proxy-ca.crt")
+    assert tls.cas == (layout.pki / "ca.crt", layout.pki / "front-proxy-ca.crt")
     assert tls.shown == KeyPair(layout.pki / "apiserver.crt", layout.pki / "apiserver.key")
     settings = read_settings(
         (
@@ -158,10 +158,10 @@ def test_client_ca_and_serving_certificate_flags(tmp_path: Path) -> None:
         )
     )
     trust = settings.authentication.trust
-    assert trust.proxy_names == ()  # any name, from authorities other than the cluster's own
+    assert trust.proxy_names == ()  # any name, from CAs other than the cluster's own
     assert (trust.headers.user, trust.headers.extra_prefixes) == (("X-User", "X-Remote-User"), ("X-Extra-",))
     tls = settings.tls.settings(layout, trust)
-    assert tls.authorities == (layout.pki / "ca.crt", Path("/clients.pem"), Path("/proxies.pem"))
+    assert tls.cas == (layout.pki / "ca.crt", Path("/clients.pem"), Path("/proxies.pem"))
     assert tls.named == ((KeyPair(Path("/b.crt"), Path("/b.key")), ("b.example.com", "*.example.org")),)
     assert (tls.minimum, tls.ciphers) == (TLSVersion.TLSv1_3, ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",))
     assert settings.server.shutdown_delay_s == 7.0

@@ -9,7 +9,7 @@ import pytest
 from kajitori.apiserver.authn import pki
 from kajitori.app.commands.up import record_of
 from kajitori.app.components.controllers_configz import in_force
-from kajitori.app.components.signing import signing_authorities
+from kajitori.app.components.signing import signing_cas
 from kajitori.app.settings.controllers import read_settings
 from kajitori.app.settings.controllers_choice import SIGNERS, server_loops
 from kajitori.cli.interface import CommandError, UpOptions
@@ -114,27 +114,27 @@ def test_controllers_inside_the_api_server_can_be_disabled() -> None:
 
 def test_signing_ca_is_shared_or_per_signer() -> None:
     ca = Path("/ca.crt"), Path("/ca.key")
-    every = server_loops(("--cluster-signing-cert-file=/ca.crt", "--cluster-signing-key-file=/ca.key")).authorities
+    every = server_loops(("--cluster-signing-cert-file=/ca.crt", "--cluster-signing-key-file=/ca.key")).cas
     assert every == dict.fromkeys(SIGNERS.values(), ca)
     stem = "--cluster-signing-kubelet-serving"
     serving = (f"{stem}-cert-file=/ca.crt", f"{stem}-key-file=/ca.key")
-    assert server_loops(serving).authorities == {"kubernetes.io/kubelet-serving": ca}
+    assert server_loops(serving).cas == {"kubernetes.io/kubelet-serving": ca}
     with pytest.raises(BadConfiguration, match="cannot be combined with the flags for individual signers"):
         server_loops((*serving, "--cluster-signing-cert-file=/ca.crt", "--cluster-signing-key-file=/ca.key"))
 
 
 def test_files_that_cannot_sign_are_rejected_at_the_start(tmp_path: Path) -> None:
-    authority, other = (pki.create_authority(name, 1.8e9) for name in ("mine", "other"))
+    ca, other = (pki.create_ca(name, 1.8e9) for name in ("mine", "other"))
     certificate, key = tmp_path / "ca.crt", tmp_path / "ca.key"
-    certificate.write_bytes(authority.certificate)
+    certificate.write_bytes(ca.certificate)
     with pytest.raises(CommandError, match=f"{key}: No such file"):
-        signing_authorities({"s": (certificate, key)})
+        signing_cas({"s": (certificate, key)})
     key.write_bytes(other.key)
     with pytest.raises(CommandError, match="the key does not match the certificate: specify a matching pair"):
-        signing_authorities({"s": (certificate, key)})
-    key.write_bytes(authority.key)
-    found = signing_authorities({"s": (certificate, key)})
-    assert found is not None and found["s"]() == authority
+        signing_cas({"s": (certificate, key)})
+    key.write_bytes(ca.key)
+    found = signing_cas({"s": (certificate, key)})
+    assert found is not None and found["s"]() == ca
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from kajitori.api.meta import Object
 from tests.support.network.gateways import compiled, conditions, gateway, listener, route, told, world
 from tests.support.network.ingresses import key_pair
 
-AUTHORITY = {"group": "", "kind": "ConfigMap", "name": "authority"}
+CA = {"group": "", "kind": "ConfigMap", "name": "authority"}
 
 
 def policy(name: str, created: str = "", **validation: Any) -> Object:
@@ -47,7 +47,7 @@ def test_backend_is_not_contacted_if_its_policys_ca_is_missing() -> None:
         seen = world(
             gateway(listener("http", "HTTP", 80)), others=[{"metadata": meta, "data": data}], http=[route("web")]
         )
-        seen = replace(seen, policies=[policy("tls", caCertificateRefs=[AUTHORITY])])
+        seen = replace(seen, policies=[policy("tls", caCertificateRefs=[CA])])
         return told(seen)["tls"], compiled(seen).clusters
 
     status, clusters = asked()

@@ -48,10 +48,10 @@ class World:
         keys = pki_files.ensure(directory, ["127.0.0.1"], time.time())
         pki_files.ensure_pair(
             directory / "kubelet",
-            keys.authority,
+            keys.ca,
             ["127.0.0.1"],
             time.time(),
-            lambda: pki.issue_serving(keys.authority, "system:node:n1", ["127.0.0.1"], time.time()),
+            lambda: pki.issue_serving(keys.ca, "system:node:n1", ["127.0.0.1"], time.time()),
         )
         self.directory = directory
         self.objects = FakeObjects()

@@ -62,7 +62,7 @@ class World:
         who = self.identities[identity]
         headers = {"content-type": kind, **who.headers}
         request = Request(method, path, Query(query), headers, content, certificate=who.certificate)
-        chain = (who.certificate, _der(self._keys.authority)) if who.certificate and who.verified else ()
+        chain = (who.certificate, _der(self._keys.ca)) if who.certificate and who.verified else ()
         request.connection = cast(Connection, SimpleNamespace(chain=chain, peer=self.peer, is_local=False))
         return request
 
@@ -72,7 +72,7 @@ class World:
         return orjson.loads(response.body)  # type: ignore[no-any-return]
 
     def certificate(self, user: str, *groups: str, at_s: float | None = None) -> bytes:
-        return _der(pki.issue_client(self._keys.authority, user, groups, self.clock.now() if at_s is None else at_s))
+        return _der(pki.issue_client(self._keys.ca, user, groups, self.clock.now() if at_s is None else at_s))
 
     async def populate(self) -> None:
         self.identities["root"] = Identity(self.certificate("kubernetes-admin", "system:masters"))

@@ -24,7 +24,7 @@ from kajitori.api.kinds.authorization import SUBJECT_ACCESS_REVIEW
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, condition_is
 from kajitori.api.resource import Resource
-from kajitori.apiserver.authn.pki import create_authority, issue_client, issue_serving
+from kajitori.apiserver.authn.pki import create_ca, issue_client, issue_serving
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.client.cache import Cache
 from kajitori.client.interface import PatchType
@@ -158,11 +158,11 @@ class Node:
         )
         pki = directory / "pki"
         pki.mkdir()
-        authority = create_authority("test", self.clock.now())
-        serving = issue_serving(authority, f"system:node:{NODE_NAME}", ["127.0.0.1"], self.clock.now())
-        asking = issue_client(authority, "kube-apiserver-kubelet-client", (), self.clock.now())
-        other = issue_client(authority, "someone", (), self.clock.now())
-        (pki / "ca.crt").write_bytes(authority.certificate)
+        ca = create_ca("test", self.clock.now())
+        serving = issue_serving(ca, f"system:node:{NODE_NAME}", ["127.0.0.1"], self.clock.now())
+        asking = issue_client(ca, "kube-apiserver-kubelet-client", (), self.clock.now())
+        other = issue_client(ca, "someone", (), self.clock.now())
+        (pki / "ca.crt").write_bytes(ca.certificate)
         for name, pair in (("serving", serving), ("asking", asking), ("other", other)):
             (pki / f"{name}.crt").write_bytes(pair.certificate)
             (pki / f"{name}.key").write_bytes(pair.key)

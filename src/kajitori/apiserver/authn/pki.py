@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-AUTHORITY_DAYS = 3650
+CA_DAYS = 3650
 CERTIFICATE_DAYS = 365
 RENEWED_AFTER = 0.7
 """The share of a certificate's life after which it is renewed."""
@@ -37,12 +37,12 @@ class Pair:
     key: bytes
 
 
-def create_authority(common_name: str, now_s: float) -> Pair:
+def create_ca(common_name: str, now_s: float) -> Pair:
     """A self-signed CA."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     builder = (
-        _builder(name, name, key.public_key(), now_s, _after(now_s, AUTHORITY_DAYS))
+        _builder(name, name, key.public_key(), now_s, _after(now_s, CA_DAYS))
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         .add_extension(_usage(signs_certificates=True), critical=True)
         .add_extension(x509.SubjectAlternativeName([x509.DNSName(common_name)]), critical=False)
@@ -50,10 +50,10 @@ def create_authority(common_name: str, now_s: float) -> Pair:
     return _signed(builder, key, key)
 
 
-def cross_signed(authority: Pair, other: bytes, now_s: float) -> bytes:
-    """A certificate by which `authority` vouches for the key and the name of another one, PEM."""
-    issuer, found = x509.load_pem_x509_certificate(authority.certificate), x509.load_pem_x509_certificate(other)
-    issuer_key, key = private_key(authority.key), found.public_key()
+def cross_signed(ca: Pair, other: bytes, now_s: float) -> bytes:
+    """A certificate by which `ca` vouches for the key and the name of another one, PEM."""
+    issuer, found = x509.load_pem_x509_certificate(ca.certificate), x509.load_pem_x509_certificate(other)
+    issuer_key, key = private_key(ca.key), found.public_key()
     assert isinstance(key, ec.EllipticCurvePublicKey)
     builder = (
         _builder(found.subject, issuer.subject, key, now_s, min(issuer.not_valid_after_utc, found.not_valid_after_utc))
@@ -64,24 +64,24 @@ def cross_signed(authority: Pair, other: bytes, now_s: float) -> bytes:
     return builder.sign(issuer_key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 
-def issue_serving(authority: Pair, common_name: str, sans: Iterable[str], now_s: float, group: str = "") -> Pair:
+def issue_serving(ca: Pair, common_name: str, sans: Iterable[str], now_s: float, group: str = "") -> Pair:
     """Issues a server certificate for these DNS names and IP addresses."""
     names = [_general_name(san) for san in sans]
     groups = (group,) if group else ()
     # RFC 5280, 4.2.1.6: the extension must not be empty, so it is left out.
     extension = x509.SubjectAlternativeName(names) if names else None
-    return _issue(authority, common_name, groups, _SERVER, now_s, extension)
+    return _issue(ca, common_name, groups, _SERVER, now_s, extension)
 
 
-def issue_peer(authority: Pair, common_name: str, sans: Iterable[str], now_s: float) -> Pair:
+def issue_peer(ca: Pair, common_name: str, sans: Iterable[str], now_s: float) -> Pair:
     """Issues a certificate for a server that is also a client of its equals."""
     names = x509.SubjectAlternativeName([_general_name(san) for san in sans])
-    return _issue(authority, common_name, (), (*_SERVER, *_CLIENT), now_s, names)
+    return _issue(ca, common_name, (), (*_SERVER, *_CLIENT), now_s, names)
 
 
-def issue_client(authority: Pair, user: str, groups: Sequence[str], now_s: float) -> Pair:
+def issue_client(ca: Pair, user: str, groups: Sequence[str], now_s: float) -> Pair:
     """Issues a client certificate: CN is the user, each O a group."""
-    return _issue(authority, user, groups, _CLIENT, now_s)
+    return _issue(ca, user, groups, _CLIENT, now_s)
 
 
 NewKey = Callable[[], rsa.RSAPrivateKey]
@@ -92,11 +92,9 @@ def new_person_key() -> rsa.RSAPrivateKey:
     return rsa.generate_private_key(65537, 2048)
 
 
-def issue_person(
-    authority: Pair, user: str, groups: Sequence[str], now_s: float, new_key: NewKey = new_person_key
-) -> Pair:
+def issue_person(ca: Pair, user: str, groups: Sequence[str], now_s: float, new_key: NewKey = new_person_key) -> Pair:
     """Issues a client certificate for a kubeconfig that any client library may read."""
-    return _issue(authority, user, groups, _CLIENT, now_s, key=new_key())
+    return _issue(ca, user, groups, _CLIENT, now_s, key=new_key())
 
 
 def create_signing_key() -> bytes:
@@ -119,12 +117,12 @@ def names_of(found: x509.Certificate | x509.CertificateSigningRequest) -> list[x
 
 
 def needs_reissue(
-    certificate: bytes, authority: bytes, sans: Iterable[str], now_s: float, subject: x509.Name | None = None
+    certificate: bytes, ca: bytes, sans: Iterable[str], now_s: float, subject: x509.Name | None = None
 ) -> bool:
     """Whether a certificate is unreadable, due for renewal, not valid yet, of another CA, for other names or of
     another subject."""
     try:
-        found, issuer = x509.load_pem_x509_certificate(certificate), x509.load_pem_x509_certificate(authority)
+        found, issuer = x509.load_pem_x509_certificate(certificate), x509.load_pem_x509_certificate(ca)
         found.verify_directly_issued_by(issuer)
     except Exception:
         return True
@@ -156,7 +154,7 @@ def subject_of(common_name: str, groups: Sequence[str]) -> x509.Name:
 
 
 def _issue(
-    authority: Pair,
+    ca: Pair,
     common_name: str,
     groups: Sequence[str],
     purposes: Sequence[x509.ObjectIdentifier],
@@ -164,8 +162,8 @@ def _issue(
     names: x509.SubjectAlternativeName | None = None,
     key: Key | None = None,
 ) -> Pair:
-    issuer = x509.load_pem_x509_certificate(authority.certificate)
-    issuer_key = private_key(authority.key)
+    issuer = x509.load_pem_x509_certificate(ca.certificate)
+    issuer_key = private_key(ca.key)
     ends = min(_after(now_s, CERTIFICATE_DAYS), issuer.not_valid_after_utc)
     key = key or ec.generate_private_key(ec.SECP256R1())
     builder = (

@@ -18,7 +18,7 @@ from kajitori.apiserver.authn.pki import (
     NewKey,
     Pair,
     PkiError,
-    create_authority,
+    create_ca,
     create_signing_key,
     issue_client,
     issue_person,
@@ -37,10 +37,10 @@ class Pki:
     """The certificates and keys of an API server, PEM. `directory` has them as files, for processes that need paths."""
 
     directory: Path
-    authority: Pair
+    ca: Pair
     serving: Pair
     kubelet_client: Pair
-    front_proxy_authority: Pair
+    front_proxy_ca: Pair
     front_proxy_client: Pair
     service_account_key: bytes
 
@@ -53,30 +53,30 @@ def ensure(directory: Path, sans: Sequence[str], now_s: float) -> Pki:
     use. Raises PkiError.
     """
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    authority = ensure_authority(directory, "ca", "kubernetes", now_s)
-    now_s = credible(now_s, authority)
-    front_proxy = ensure_authority(directory, "front-proxy-ca", "front-proxy-ca", now_s)
+    ca = ensure_ca(directory, "ca", "kubernetes", now_s)
+    now_s = credible(now_s, ca)
+    front_proxy = ensure_ca(directory, "front-proxy-ca", "front-proxy-ca", now_s)
     return Pki(
         directory,
-        authority,
+        ca,
         ensure_pair(
             directory / "apiserver",
-            authority,
+            ca,
             sans,
             now_s,
-            lambda: vouched(directory / "ca", issue_serving(authority, "kube-apiserver", sans, now_s), now_s),
+            lambda: vouched(directory / "ca", issue_serving(ca, "kube-apiserver", sans, now_s), now_s),
         ),
-        ensure_client(directory / "apiserver-kubelet-client", authority, KUBELET_CLIENT, (), now_s),
+        ensure_client(directory / "apiserver-kubelet-client", ca, KUBELET_CLIENT, (), now_s),
         front_proxy,
         ensure_client(directory / "front-proxy-client", front_proxy, FRONT_PROXY_CLIENT, (), now_s),
         _signing_key(directory),
     )
 
 
-def vouched(authority: Path, pair: Pair, now_s: float) -> Pair:
+def vouched(ca: Path, pair: Pair, now_s: float) -> Pair:
     """The certificate, followed by one of its CA for those who know only the earlier CA."""
     try:
-        cross = authority.with_name(f"{authority.name}-cross.crt").read_bytes()
+        cross = ca.with_name(f"{ca.name}-cross.crt").read_bytes()
     except FileNotFoundError:
         return pair
     found, issued = x509.load_pem_x509_certificate(cross), x509.load_pem_x509_certificate(pair.certificate)
@@ -84,10 +84,10 @@ def vouched(authority: Path, pair: Pair, now_s: float) -> Pair:
     return Pair(pair.certificate + cross, pair.key) if holds else pair
 
 
-def credible(now_s: float, authority: Pair) -> float:
+def credible(now_s: float, ca: Pair) -> float:
     """The current time, but not before the cluster was created. An earlier time is certainly wrong, as on a machine
     without a clock battery until it syncs. Certificates issued then must still be valid after the correction."""
-    return max(now_s, x509.load_pem_x509_certificate(authority.certificate).not_valid_before_utc.timestamp())
+    return max(now_s, x509.load_pem_x509_certificate(ca.certificate).not_valid_before_utc.timestamp())
 
 
 KUBELET_CLIENT = "kube-apiserver-kubelet-client"
@@ -95,24 +95,24 @@ KUBELET_CLIENT = "kube-apiserver-kubelet-client"
 FRONT_PROXY_CLIENT = "front-proxy-client"
 
 
-def ensure_client(stem: Path, authority: Pair, user: str, groups: Sequence[str], now_s: float) -> Pair:
+def ensure_client(stem: Path, ca: Pair, user: str, groups: Sequence[str], now_s: float) -> Pair:
     """The client certificate in `stem`.crt and `stem`.key, re-issued if necessary."""
     subject = subject_of(user, groups)
-    return ensure_pair(stem, authority, (), now_s, lambda: issue_client(authority, user, groups, now_s), subject)
+    return ensure_pair(stem, ca, (), now_s, lambda: issue_client(ca, user, groups, now_s), subject)
 
 
 def ensure_person(
-    stem: Path, authority: Pair, user: str, groups: Sequence[str], now_s: float, new_key: NewKey = new_person_key
+    stem: Path, ca: Pair, user: str, groups: Sequence[str], now_s: float, new_key: NewKey = new_person_key
 ) -> Pair:
     """Does what `ensure_client` does, for a kubeconfig that any client library may read."""
     subject = subject_of(user, groups)
-    issue = partial(issue_person, authority, user, groups, now_s, new_key)
-    return ensure_pair(stem, authority, (), now_s, issue, subject)
+    issue = partial(issue_person, ca, user, groups, now_s, new_key)
+    return ensure_pair(stem, ca, (), now_s, issue, subject)
 
 
 def ensure_pair(
     stem: Path,
-    authority: Pair,
+    ca: Pair,
     sans: Iterable[str],
     now_s: float,
     issue: Callable[[], Pair],
@@ -122,21 +122,21 @@ def ensure_pair(
     written."""
     found = read_pair(stem)
     fits = found and _belong_together(found)
-    if found and fits and not needs_reissue(found.certificate, authority.certificate, sans, now_s, subject):
+    if found and fits and not needs_reissue(found.certificate, ca.certificate, sans, now_s, subject):
         return found
     pair = issue()
     write_pair(stem, pair)
     return pair
 
 
-def ensure_authority(directory: Path, name: str, common_name: str, now_s: float) -> Pair:
+def ensure_ca(directory: Path, name: str, common_name: str, now_s: float) -> Pair:
     """The CA in `name`.crt and `name`.key, which is never replaced. Raises PkiError."""
     stem = directory / name
     found = read_pair(stem)
     if found is None:
         if _with_suffix(stem, ".crt").exists() or _with_suffix(stem, ".key").exists():
             raise PkiError(f"{stem}.crt or {stem}.key is missing: restore it, or remove both to create a new cluster")
-        found = create_authority(common_name, now_s)
+        found = create_ca(common_name, now_s)
         write_pair(stem, found)
         return found
     if not _belong_together(found):

@@ -17,7 +17,7 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from kajitori.apiserver.authn.pki import Pair, common_name, create_authority, cross_signed
+from kajitori.apiserver.authn.pki import Pair, common_name, create_ca, cross_signed
 from kajitori.apiserver.authn.pki_files import read_pair, write_pair, write_secret
 from kajitori.apiserver.authn.token_keys import TokenKeys
 
@@ -58,7 +58,7 @@ class Rotation:
         new = self._new()
         if new is None:
             name = common_name(self._bundle()[0]).partition(" since ")[0]
-            new = create_authority(f"{name} since {datetime.fromtimestamp(now_s, UTC):%Y-%m-%d %H:%M:%S}", now_s)
+            new = create_ca(f"{name} since {datetime.fromtimestamp(now_s, UTC):%Y-%m-%d %H:%M:%S}", now_s)
             write_pair(self._path("-next"), new)
         self._write(*self._bundle(), _first(new))
 
@@ -103,11 +103,11 @@ class Rotation:
             write_secret(self._path(".crt"), content, mode=0o644)
 
 
-STORE_AUTHORITY = "etcd/ca"
+STORE_CA = "etcd/ca"
 """That of the cluster's own etcd; other clusters have none."""
-AUTHORITIES = ("ca", "front-proxy-ca", STORE_AUTHORITY)
+CAS = ("ca", "front-proxy-ca", STORE_CA)
 SHARED_FILES = (
-    *(f"{name}{ending}" for name in AUTHORITIES for ending in ("-cross.crt", ".crt", ".key")),
+    *(f"{name}{ending}" for name in CAS for ending in ("-cross.crt", ".crt", ".key")),
     *("sa.pub", "sa.key"),
 )
 """The files that all servers of a cluster have alike; `-cross.crt` exists only after a `switch`. Each key stands behind
@@ -116,7 +116,7 @@ that by which others trust it."""
 
 def rotations(directory: Path) -> tuple[Rotation, ...]:
     """Those of all CAs that the cluster has."""
-    return tuple(Rotation(directory, name) for name in AUTHORITIES if (directory / f"{name}.crt").exists())
+    return tuple(Rotation(directory, name) for name in CAS if (directory / f"{name}.crt").exists())
 
 
 def settle(directory: Path, now_s: float) -> None:

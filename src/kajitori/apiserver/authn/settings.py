@@ -39,7 +39,7 @@ def id_tokens(issuers: Sequence[Any], audiences: Sequence[str], clock: Clock) ->
         from kajitori.apiserver.authn.oidc.tokens import IdTokens
 
         for issuer in issuers:
-            keys = IssuerKeys(issuer.url, issuer.discovery_url, https_fetch(issuer.authority, clock), clock)
+            keys = IssuerKeys(issuer.url, issuer.discovery_url, https_fetch(issuer.ca, clock), clock)
             found.append(IdTokens(issuer, keys, audiences, clock))
     return found
 
@@ -130,7 +130,7 @@ def _issuer(section: Section, compiled: Compile, own_issuers: Sequence[str]) -> 
         url=url,
         audiences=audiences,
         discovery_url=https_url(issuer, "discoveryURL") if issuer.text("discoveryURL") else "",
-        authority=issuer.text("certificateAuthority").encode(),
+        ca=issuer.text("certificateAuthority").encode(),
         mappings=Mappings(
             username=mapped(mappings.section("username"), required=True),
             groups=mapped(mappings.section("groups")),
@@ -192,7 +192,7 @@ def issuer_of_flags(flags: OidcFlags) -> Any:
     return Issuer(
         url=flags.issuer_url,
         audiences=(flags.client_id,),
-        authority=read_file(flags.ca_file) if flags.ca_file else b"",
+        ca=read_file(flags.ca_file) if flags.ca_file else b"",
         algorithms=flags.algorithms,
         mappings=Mappings(
             username=Mapped(flags.username_claim, "" if prefix == "-" else prefix),

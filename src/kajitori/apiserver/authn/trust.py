@@ -12,9 +12,9 @@ from kajitori.apiserver.authn.pki_files import FRONT_PROXY_CLIENT
 class TrustSettings:
     """The values of --client-ca-file and --requestheader-*."""
 
-    client_authorities: Path | None = None
+    client_cas: Path | None = None
     """A bundle of CAs for clients, in addition to the cluster's own."""
-    proxy_authorities: Path | None = None
+    proxy_cas: Path | None = None
     """A bundle of CAs for proxies. It replaces the one that signs for our own aggregator."""
     proxy_names: tuple[str, ...] = (FRONT_PROXY_CLIENT,)
     """The accepted common names of proxies. If empty, every certificate that those CAs signed is accepted."""
@@ -35,15 +35,15 @@ class Trust:
         self.clients, self.proxies = self._read()
 
     def _read(self) -> tuple[Anchors, Anchors]:
-        own, clients = Anchors.read(self._own), self.settings.client_authorities
+        own, clients = Anchors.read(self._own), self.settings.client_cas
         return (
             own | Anchors.read(clients) if clients is not None else own,
-            Anchors.read(self.settings.proxy_authorities or self._own_proxies),
+            Anchors.read(self.settings.proxy_cas or self._own_proxies),
         )
 
     @property
     def files(self) -> tuple[Path, ...]:
-        found = (self._own, self.settings.client_authorities, self.settings.proxy_authorities or self._own_proxies)
+        found = (self._own, self.settings.client_cas, self.settings.proxy_cas or self._own_proxies)
         return tuple(path for path in found if path is not None)
 
     @property

@@ -43,7 +43,7 @@ class ClusterFacts:
     dns_ips: tuple[str, ...]
     """The address of the Service kube-dns."""
     trusted: Mapping[str, str]
-    """The authorities that this server trusts, published for extension API servers."""
+    """The CAs that this server trusts, published for extension API servers."""
     administrators: str = ""
     """A group that gets every permission by a binding. If the binding is deleted, it is not created again."""
     has_ingress: bool = True
@@ -172,7 +172,7 @@ def _service(facts: ClusterFacts) -> Object:
 
 
 def _extension_authentication(facts: ClusterFacts) -> Object:
-    """The ConfigMap from which extension API servers learn the authorities that this one trusts."""
+    """The ConfigMap from which extension API servers learn the CAs that this one trusts."""
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",

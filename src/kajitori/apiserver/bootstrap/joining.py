@@ -18,7 +18,7 @@ from kajitori.kit.version import VERSION
 
 CLUSTER = "kajitori-cluster"
 """The ConfigMap in kube-system with the facts that our own nodes need."""
-AUTHORITIES = "ca.crt"
+CAS = "ca.crt"
 """Its key for the cluster's CAs, PEM; machines that joined take up changed ones."""
 
 _JOINING, _NODES = "Group system:bootstrappers:kubeadm:default-node-token", "Group system:nodes"
@@ -78,7 +78,7 @@ class JoiningFacts:
     """Facts of the cluster for a joining machine. `reached_at` is HOST:PORT of this server for other machines."""
 
     reached_at: str
-    authority: bytes
+    ca: bytes
     """The certificate of the cluster's CA, PEM."""
     port: int
     pod_cidr: str
@@ -113,14 +113,14 @@ def _own_facts(facts: JoiningFacts) -> Mapping[str, str]:
         "dnsIP": facts.dns_ip,
         "clusterDomain": facts.cluster_domain,
         "port": str(facts.port),
-        AUTHORITIES: facts.authority.decode(),
+        CAS: facts.ca.decode(),
     }
 
 
 def _kubeconfig(facts: JoiningFacts) -> Object:
     """A kubeconfig without a user, from which a machine learns the cluster's CA."""
-    authority = base64.b64encode(facts.authority).decode()
-    cluster = {"certificate-authority-data": authority, "server": f"https://{facts.reached_at}"}
+    ca = base64.b64encode(facts.ca).decode()
+    cluster = {"certificate-authority-data": ca, "server": f"https://{facts.reached_at}"}
     return {
         "apiVersion": "v1",
         "kind": "Config",

@@ -36,7 +36,7 @@ _OWN_ROLES = {
         f"get,patch,update {gateway.GROUP} {_listed(f'{kind.plural}/status' for kind in gateway.WITH_STATUS)}",
         f"create {gateway.GROUP} gatewayclasses",
         "list,watch core namespaces,nodes",
-        "get,list,watch core configmaps",  # authorities of BackendTLSPolicies
+        "get,list,watch core configmaps",  # CAs of BackendTLSPolicies
         "get,list,watch core services",  # `authz/ingress.py` allows Secrets that Ingresses name
         "list,watch discovery.k8s.io endpointslices",
         "create,patch,update core,events.k8s.io events",

@@ -79,7 +79,7 @@ _NAME_KINDS: Mapping[type[x509.GeneralName], str] = {
 }
 
 
-Authorities = Mapping[str, Callable[[], Pair]]
+CAs = Mapping[str, Callable[[], Pair]]
 """The CA that signs for each signer. It is read again for each certificate, as its files may be renewed."""
 
 
@@ -100,7 +100,7 @@ class CertificateSigner:
     """Signs approved requests, and approves a kubelet's own if it has the permission for that. Sleeps until a request
     changes; a failure is tried again after a while.
 
-    If `authorities` is given, these sign, and requests for other signers are left to others. Without it, `authority`
+    If `cas` is given, these sign, and requests for other signers are left to others. Without it, `ca`
     signs for all.
     """
 
@@ -108,10 +108,10 @@ class CertificateSigner:
         self,
         objects: Objects,
         authorizer: Authorizer,
-        authority: Callable[[], Pair],
+        ca: Callable[[], Pair],
         clock: Clock,
         lifetime_max_s: int = LIFETIME_MAX_S,
-        authorities: Authorities | None = None,
+        cas: CAs | None = None,
         serving: bytes = b"",
     ) -> None:
         """`serving` is this server's own certificate, whose names no node may have."""
@@ -119,8 +119,8 @@ class CertificateSigner:
         self._serving = serving
         self._objects = objects
         self._authorizer = authorizer
-        own: Authorities = dict.fromkeys(_USAGES, authority)
-        self._authorities = own if authorities is None else authorities
+        own: CAs = dict.fromkeys(_USAGES, ca)
+        self._cas = own if cas is None else cas
         self._clock = clock
         self._queue: WorkQueue[str] = WorkQueue(clock, Backoff(initial_s=0.2, max_s=1000.0))
 
@@ -144,7 +144,7 @@ class CertificateSigner:
             self._queue.close()
 
     def _note(self, event: str, request: Object) -> None:
-        if event != "DELETED" and request["spec"].get("signerName") in self._authorities:
+        if event != "DELETED" and request["spec"].get("signerName") in self._cas:
             self._queue.add(name_of(request))
 
     async def _handle(self, name: str) -> None:
@@ -182,8 +182,8 @@ class CertificateSigner:
             failed = {"type": "Failed", "status": "True", "reason": "SignerValidationFailure", "message": str(error)}
             set_condition(conditions, failed, timestamp(now_s))
         else:
-            authority = self._authorities[spec["signerName"]]()
-            pem = sign_request(authority, parsed, spec["usages"], granted_lifetime_s(spec, self._lifetime_max_s), now_s)
+            ca = self._cas[spec["signerName"]]()
+            pem = sign_request(ca, parsed, spec["usages"], granted_lifetime_s(spec, self._lifetime_max_s), now_s)
             status["certificate"] = base64.b64encode(pem).decode()
         return {**request, "status": status}
 
@@ -300,31 +300,31 @@ def _key_identifier(issuer: x509.Certificate) -> x509.AuthorityKeyIdentifier | N
     return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(found.value)
 
 
-def check_authority(authority: Pair) -> None:
+def check_ca(ca: Pair) -> None:
     """Raises ValueError, with a remedy, for a pair that cannot sign."""
     try:
-        issuer = x509.load_pem_x509_certificate(authority.certificate)
-        key = _key_of(authority)
+        issuer = x509.load_pem_x509_certificate(ca.certificate)
+        key = _key_of(ca)
     except (ValueError, TypeError) as error:
         raise ValueError(f"{error}; specify a PEM certificate and its unencrypted PEM key") from error
     if issuer.public_key() != key.public_key():
         raise ValueError("the key does not match the certificate: specify a matching pair")
 
 
-def _key_of(authority: Pair) -> ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey:
-    key = serialization.load_pem_private_key(authority.key, password=None)
+def _key_of(ca: Pair) -> ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey:
+    key = serialization.load_pem_private_key(ca.key, password=None)
     if not isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
         raise ValueError("the key is neither EC nor RSA")
     return key
 
 
 def sign_request(
-    authority: Pair, parsed: x509.CertificateSigningRequest, usages: list[str], lifetime_s: int, now_s: float
+    ca: Pair, parsed: x509.CertificateSigningRequest, usages: list[str], lifetime_s: int, now_s: float
 ) -> bytes:
     """A PEM certificate for the request's key, subject and alternative names. It is never a certificate of an
     CA."""
-    issuer = x509.load_pem_x509_certificate(authority.certificate)
-    key = _key_of(authority)
+    issuer = x509.load_pem_x509_certificate(ca.certificate)
+    key = _key_of(ca)
     now = datetime.fromtimestamp(int(now_s), UTC)
     ends = now + timedelta(seconds=lifetime_s) - (_BACKDATE if lifetime_s >= _BACKDATED_BELOW_S else timedelta())
     ends = min(ends, issuer.not_valid_after_utc)

@@ -11,7 +11,7 @@ from kajitori.apiserver.http import encoding
 from kajitori.apiserver.http.handover import Handover
 from kajitori.apiserver.http.head_cache import RepeatedHeads
 from kajitori.apiserver.http.limits import Limits
-from kajitori.apiserver.http.local_connection import Authorities, LocalConnection
+from kajitori.apiserver.http.local_connection import CAs, LocalConnection
 from kajitori.apiserver.http.protocol import Application, HttpConnection
 from kajitori.apiserver.http.sink import SharedChunk
 from kajitori.apiserver.http.sockets import BACKLOG, own_socket
@@ -67,21 +67,21 @@ class HttpServer:
         address = listener.sockets[0].getsockname()
         return int(address[1])
 
-    async def start_locally(self, path: Path, authorities: Authorities = tuple) -> None:
+    async def start_locally(self, path: Path, cas: CAs = tuple) -> None:
         """Listens on a Unix socket too. Only the owner of this process can connect to it, so it needs no TLS. Raises
         OSError."""
         loop = asyncio.get_running_loop()
         self._local = await loop.create_unix_server(
-            lambda: LocalConnection(self, authorities), sock=own_socket(path), backlog=BACKLOG
+            lambda: LocalConnection(self, cas), sock=own_socket(path), backlog=BACKLOG
         )
 
-    def start_handed_over(self, channel: socket.socket, tls: ssl.SSLContext, authorities: Authorities = tuple) -> None:
+    def start_handed_over(self, channel: socket.socket, tls: ssl.SSLContext, cas: CAs = tuple) -> None:
         """Serves the connections that another process accepts, on its TCP port and its Unix socket."""
         adopt = asyncio.get_running_loop().connect_accepted_socket
 
         async def serve(connection: socket.socket) -> None:
             if connection.family == socket.AF_UNIX:
-                await adopt(lambda: LocalConnection(self, authorities), connection)
+                await adopt(lambda: LocalConnection(self, cas), connection)
                 return
             served = self._accept()
             try:

@@ -30,11 +30,11 @@ class KeyPair:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TlsSettings:
-    """`shown` is the usual certificate; `named` are for clients that ask for these server names. `authorities` sign
+    """`shown` is the usual certificate; `named` are for clients that ask for these server names. `cas` sign
     client certificates of any purpose."""
 
     shown: KeyPair
-    authorities: Sequence[Path] = ()
+    cas: Sequence[Path] = ()
     minimum: ssl.TLSVersion = ssl.TLSVersion.TLSv1_2
     ciphers: Sequence[str] = ()
     """IANA names; if empty, the strong suites are used."""
@@ -44,13 +44,13 @@ class TlsSettings:
     @property
     def files(self) -> tuple[Path, ...]:
         pairs = (self.shown, *(pair for pair, _ in self.named))
-        return (*(file for pair in pairs for file in (pair.certificate, pair.key)), *self.authorities)
+        return (*(file for pair in pairs for file in (pair.certificate, pair.key)), *self.cas)
 
 
 def server_context(certificate: Path, key: Path, client_ca: Path | None = None) -> ssl.SSLContext:
     """A context for TLS 1.2 or later. Clients may identify themselves with a certificate signed by `client_ca`."""
-    authorities = () if client_ca is None else (client_ca,)
-    return context_of(TlsSettings(shown=KeyPair(certificate, key), authorities=authorities))
+    cas = () if client_ca is None else (client_ca,)
+    return context_of(TlsSettings(shown=KeyPair(certificate, key), cas=cas))
 
 
 def context_of(settings: TlsSettings) -> ssl.SSLContext:
@@ -68,9 +68,9 @@ def context_of(settings: TlsSettings) -> ssl.SSLContext:
     context.set_alpn_protocols(["http/1.1"])
     context.options |= ssl.OP_NO_TICKET  # a resumed session lacks the client's chain
     context.num_tickets = 0  # a ticket costs a tenth of the handshake
-    for authority in settings.authorities:
-        context.load_verify_locations(authority)
-    if settings.authorities:
+    for ca in settings.cas:
+        context.load_verify_locations(ca)
+    if settings.cas:
         context.verify_mode = ssl.CERT_OPTIONAL
         context.verify_flags |= ssl.VerifyFlags(ssl.VERIFY_X509_PARTIAL_CHAIN | _TIMES_UNCHECKED)
         admit_any_certificate(context)
@@ -94,7 +94,7 @@ class ServingTls:
         """Reads the files again. Raises OSError, ValueError, and then changes nothing."""
         self._load()
 
-    def authorities(self) -> list[bytes]:
+    def cas(self) -> list[bytes]:
         """The CAs, in DER, with which clients are verified now."""
         return self._usual.get_ca_certs(binary_form=True)
 

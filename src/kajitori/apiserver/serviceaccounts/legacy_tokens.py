@@ -27,10 +27,10 @@ def _decoded(text: str) -> str:
 class LegacyTokens:
     """Sleeps until such a Secret or its service account changes."""
 
-    def __init__(self, objects: Objects, issuer: TokenIssuer, authorities: Callable[[], bytes]) -> None:
+    def __init__(self, objects: Objects, issuer: TokenIssuer, cas: Callable[[], bytes]) -> None:
         self._objects = objects
         self._issuer = issuer
-        self._authorities = authorities
+        self._cas = cas
         self._changed: set[ObjectKey] = set()
         self._by_account: dict[ObjectKey, set[ObjectKey]] = {}
         self._wake = asyncio.Event()
@@ -108,7 +108,7 @@ class LegacyTokens:
         if not data.get("token") or self._issuer.is_outdated(_decoded(data["token"])):
             token = self._issuer.issue_legacy(account, secret)
             data["token"] = base64.b64encode(token.encode()).decode()
-        data["ca.crt"] = base64.b64encode(self._authorities()).decode()
+        data["ca.crt"] = base64.b64encode(self._cas()).decode()
         data["namespace"] = base64.b64encode(secret["metadata"]["namespace"].encode()).decode()
         annotations = {**annotations_of(secret), _ACCOUNT: name_of(account), _ACCOUNT_UID: uid_of(account)}
         if data == secret.get("data") and annotations == annotations_of(secret):

@@ -12,8 +12,8 @@ from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.streams.relay import fetch
-from kajitori.client.authorities import trusting
 from kajitori.client.connection import Address
+from kajitori.client.trusted_cas import trusting
 from kajitori.kit.reread import Reread
 
 KUBELET_PORT = 10250
@@ -31,16 +31,16 @@ class Kubelets:
 
     @cached_property
     def _tls(self) -> Reread[ssl.SSLContext]:
-        authorities = self._pki / "ca.crt"
+        cas = self._pki / "ca.crt"
         certificate, key = (self._pki / f"apiserver-kubelet-client.{kind}" for kind in ("crt", "key"))
 
         def make() -> ssl.SSLContext:
-            context = trusting(authorities.read_bytes())
+            context = trusting(cas.read_bytes())
             context.load_cert_chain(certificate, key)
             context.set_alpn_protocols(["http/1.1"])
             return context
 
-        return Reread((authorities, certificate, key), make)
+        return Reread((cas, certificate, key), make)
 
     def address_of(self, node: str) -> Address:
         """Raises NotFound, BadRequest."""

@@ -10,8 +10,8 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
-from kajitori.client.authorities import trusting
 from kajitori.client.connection import Address
+from kajitori.client.trusted_cas import trusting
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.reread import Reread
 

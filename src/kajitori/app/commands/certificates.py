@@ -29,7 +29,7 @@ def _status(found: Certificate, now_s: float, *, running: bool) -> CertificateSt
         option=found.option,
         subject=found.owner,
         issuer=found.signer,
-        is_ca=found.is_authority,
+        is_ca=found.is_ca,
         begins_s=found.begins_s,
         expires_s=found.ends_s,
         renewal_s=found.renewal_s,

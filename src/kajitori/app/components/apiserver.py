@@ -23,7 +23,7 @@ from kajitori.app.components.apiserver_listening import cannot_listen, log_missi
 from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.reloads import Reloads
 from kajitori.app.components.server_address import place_of
-from kajitori.app.components.signing import signing_authorities
+from kajitori.app.components.signing import signing_cas
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.apiserver_processes import memory_per_process
 from kajitori.app.settings.audit_policy import upgrade_audit_policy
@@ -139,14 +139,14 @@ def _tls(settings: TlsSettings) -> ServingTls:
         ) from error
 
 
-def _joining(record: ClusterRecord, authority: bytes) -> JoiningFacts | None:
+def _joining(record: ClusterRecord, ca: bytes) -> JoiningFacts | None:
     """Facts for machines that join. Without nodes this server answers only its own machine."""
     if not record.nodes:
         return None
     network = cluster_network(record)
     return JoiningFacts(
         reached_at=reached_at(record),
-        authority=authority,
+        ca=ca,
         port=record.port,
         pod_cidr=",".join(network.pod_cidrs),
         service_cidr=",".join(network.service_cidrs),
@@ -205,11 +205,11 @@ async def _serve(
         has_dns=bool(record.nodes) or "dns" not in record.disable,
         has_volumes=bool(record.nodes or record.simulated_nodes),
         signing_s=loops.signing_s,
-        signing_authorities=signing_authorities(loops.authorities),
+        signing_cas=signing_cas(loops.cas),
         others_do=loops.others_do,
         administrators=record.administrators if record.administrators != MASTERS else "",
         components=component_checks(layout, record, server.health.live["etcd"], clock),
-        joining=_joining(record, keys.authority.certificate),
+        joining=_joining(record, keys.ca.certificate),
         worker_group=worker_group,
     )
     config = settings.applied(own)
@@ -230,7 +230,7 @@ async def _serve(
         await _listen(server, layout, record, tls)
         notify_ready()
     else:
-        server.serve_handed_over(links.connections, tls.front, tls.authorities)
+        server.serve_handed_over(links.connections, tls.front, tls.cas)
         links.notify_ready()
     registration = (
         ServerRegistration(server.objects, clock, place_of(record, network, server.objects)) if is_first else None
@@ -254,6 +254,6 @@ async def _listen(server: ApiServer, layout: Layout, record: ClusterRecord, tls:
     except OSError as error:
         raise cannot_listen(record, error) from error
     try:
-        await server.serve_locally(layout.api_socket, tls.authorities)
+        await server.serve_locally(layout.api_socket, tls.cas)
     except OSError as error:
         log_missing_socket(layout, error)

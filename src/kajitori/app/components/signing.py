@@ -5,18 +5,18 @@ from functools import partial
 from pathlib import Path
 
 from kajitori.apiserver.authn.pki import Pair
-from kajitori.apiserver.certificates.signer import Authorities, check_authority
+from kajitori.apiserver.certificates.signer import CAs, check_ca
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration, read_file
 
 
-def signing_authorities(files: Mapping[str, tuple[Path, Path]] | None) -> Authorities | None:
+def signing_cas(files: Mapping[str, tuple[Path, Path]] | None) -> CAs | None:
     """CAs by signer, from files of certificate and key. Raises CommandError for those that cannot sign now."""
     if files is None:
         return None
     for certificate, key in set(files.values()):
         try:
-            check_authority(_read(certificate, key))
+            check_ca(_read(certificate, key))
         except BadConfiguration as error:
             raise CommandError(str(error)) from error
         except ValueError as error:

@@ -26,11 +26,11 @@ class TlsOptions:
 
     def settings(self, layout: Layout, trust: TrustSettings) -> TlsSettings:
         own = KeyPair(layout.pki / "apiserver.crt", layout.pki / "apiserver.key")
-        proxies = trust.proxy_authorities or layout.pki / "front-proxy-ca.crt"
-        beside = (trust.client_authorities,) if trust.client_authorities is not None else ()
+        proxies = trust.proxy_cas or layout.pki / "front-proxy-ca.crt"
+        beside = (trust.client_cas,) if trust.client_cas is not None else ()
         return TlsSettings(
             shown=self.shown or own,
-            authorities=(layout.pki / "ca.crt", *beside, proxies),
+            cas=(layout.pki / "ca.crt", *beside, proxies),
             minimum=self.minimum,
             ciphers=self.ciphers,
             named=self.named,
@@ -55,11 +55,11 @@ def read_tls(flags: Flags) -> TlsOptions:
 def read_trust(flags: Flags) -> TrustSettings:
     """Raises BadConfiguration."""
     usual, headers = TrustSettings(), HeaderNames()
-    authorities = flags.path("requestheader-client-ca-file")
+    cas = flags.path("requestheader-client-ca-file")
     return TrustSettings(
-        client_authorities=flags.path("client-ca-file"),
-        proxy_authorities=authorities,
-        proxy_names=flags.list("requestheader-allowed-names") or (() if authorities else usual.proxy_names),
+        client_cas=flags.path("client-ca-file"),
+        proxy_cas=cas,
+        proxy_names=flags.list("requestheader-allowed-names") or (() if cas else usual.proxy_names),
         headers=HeaderNames(
             user=flags.list("requestheader-username-headers") or headers.user,
             uid=flags.list("requestheader-uid-headers") or headers.uid,

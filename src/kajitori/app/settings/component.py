@@ -29,7 +29,7 @@ def port_of(flags: Flags, port: int) -> PortSettings:
         address=flags.text("bind-address"),
         certificate=_file(flags, "tls-cert-file"),
         key=_file(flags, "tls-private-key-file"),
-        client_authorities=_file(flags, "client-ca-file"),
+        client_cas=_file(flags, "client-ca-file"),
         open_paths=flags.list("authorization-always-allow-paths") or OPEN_PATHS,
     )
 

@@ -23,7 +23,7 @@ class ServerLoops:
     """Loops of the API server, by its own names, that it must not run."""
     signing_s: int
     """The longest lifetime of a certificate that it signs, in seconds."""
-    authorities: Mapping[str, tuple[Path, Path]] | None = None
+    cas: Mapping[str, tuple[Path, Path]] | None = None
     """Maps each signer to its certificate and key; None means the cluster's own CA."""
 
 
@@ -43,10 +43,10 @@ def server_loops(arguments: Sequence[str]) -> ServerLoops:
     flags = Flags(arguments)
     choice = choice_of(flags)
     others = frozenset(own for name, own in IN_API_SERVER.items() if not choice.runs(name))
-    return ServerLoops(others, int(flags.seconds("cluster-signing-duration", _YEAR_S)), _authorities(flags))
+    return ServerLoops(others, int(flags.seconds("cluster-signing-duration", _YEAR_S)), _cas(flags))
 
 
-def _authorities(flags: Flags) -> Mapping[str, tuple[Path, Path]] | None:
+def _cas(flags: Flags) -> Mapping[str, tuple[Path, Path]] | None:
     """One CA for all signers, or one for each; a signer without one is then left to another process."""
     found = {signer: pair for part, signer in SIGNERS.items() if (pair := _pair(flags, f"cluster-signing-{part}-"))}
     whole = _pair(flags, "cluster-signing-")

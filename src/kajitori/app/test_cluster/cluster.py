@@ -51,12 +51,12 @@ class Keys:
     @classmethod
     def made_in(cls, folder: Path, now_s: float) -> "Keys":
         own = ensure(folder, (ADDRESS, "localhost"), now_s)
-        return cls(own, *(issue_person(own.authority, "kubernetes-admin", (MASTERS,), now_s) for _ in range(2)))
+        return cls(own, *(issue_person(own.ca, "kubernetes-admin", (MASTERS,), now_s) for _ in range(2)))
 
     def access(self, port: int, pair: Pair) -> ClusterAccess:
         return ClusterAccess(
             server=f"https://{ADDRESS}:{port}",
-            certificate_authority=self.pki.authority.certificate,
+            certificate_authority=self.pki.ca.certificate,
             client_certificate=pair.certificate,
             client_key=pair.key,
         )
@@ -109,10 +109,10 @@ async def scratch_cluster(
     await guard.start()
     folder = keys.pki.directory
     pair = KeyPair(folder / "apiserver.crt", folder / "apiserver.key")
-    tls = ServingTls(TlsSettings(shown=pair, authorities=(folder / "ca.crt", folder / "front-proxy-ca.crt")))
+    tls = ServingTls(TlsSettings(shown=pair, cas=(folder / "ca.crt", folder / "front-proxy-ca.crt")))
     client = LocalClient(server)
     manager, binder, kubelets = (LocalClient(server, component=n) for n in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR))
-    loops = ControllerManager(manager, clock, settings=Settings(root_ca_pem=keys.pki.authority.certificate.decode()))
+    loops = ControllerManager(manager, clock, settings=Settings(root_ca_pem=keys.pki.ca.certificate.decode()))
     scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(client, clock, NAME))
     simulated = SimConfig(nodes=shapes_of(nodes), workers=1, in_test_cluster=True)
     simulation = SimulatedNodes(simulated, kubelets, loops.cache, clock)

@@ -26,9 +26,9 @@ def certificate_with_key() -> bytes:
 
 
 def _create() -> bytes:
-    from kajitori.apiserver.authn.pki import create_authority
+    from kajitori.apiserver.authn.pki import create_ca
 
-    pair = create_authority("localhost", time.time())
+    pair = create_ca("localhost", time.time())
     return pair.certificate + b"\n" + pair.key
 
 

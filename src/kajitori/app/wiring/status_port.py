@@ -41,7 +41,7 @@ class PortSettings:
     address: str = ""
     certificate: Path | None = None
     key: Path | None = None
-    client_authorities: Path | None = None
+    client_cas: Path | None = None
     open_paths: tuple[str, ...] = OPEN_PATHS
 
 
@@ -92,7 +92,7 @@ def _address(options: ComponentOptions) -> str:
     return "127.0.0.1" if record and not record.nodes else "0.0.0.0"  # noqa: S104
 
 
-def _authority(access: Callable[[], ClusterAccess]) -> bytes:
+def _ca(access: Callable[[], ClusterAccess]) -> bytes:
     try:
         return access().certificate_authority
     except CommandError as error:
@@ -114,13 +114,13 @@ def _tls(settings: PortSettings, access: Callable[[], ClusterAccess]) -> ssl.SSL
             with tempfile.NamedTemporaryFile(prefix="kajitori-") as file:
                 os.write(file.fileno(), own)
                 context.load_cert_chain(file.name)
-        if settings.client_authorities:
-            context.load_verify_locations(settings.client_authorities)
-        elif authority := _authority(access):
-            context.load_verify_locations(cadata=authority.decode())
+        if settings.client_cas:
+            context.load_verify_locations(settings.client_cas)
+        elif ca := _ca(access):
+            context.load_verify_locations(cadata=ca.decode())
         return asks_for_certificates(context)
 
-    given = [file for file in (settings.certificate, settings.key, settings.client_authorities) if file]
+    given = [file for file in (settings.certificate, settings.key, settings.client_cas) if file]
     origin = access().origin
     try:
         return renewed_context((*given, *(origin.files if origin else ())), make)

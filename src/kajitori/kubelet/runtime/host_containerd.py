@@ -1,7 +1,7 @@
 """Reads an administrator's settings for runtimes and registries from the host's own containerd configuration.
 
 Each node runs a containerd of its own, whose file is rewritten at each start. Runtimes for RuntimeClasses (gVisor,
-Kata, NVIDIA), mirrors, private authorities and logins of registries are taken from the files that their manuals name:
+Kata, NVIDIA), mirrors, private CAs and logins of registries are taken from the files that their manuals name:
 /etc/containerd/config.toml with its imports, and /etc/containerd/certs.d.
 """
 

@@ -44,7 +44,7 @@ _FOR_NODES, _NODES = frozenset({"loadedImages"}), "system:nodes"
 
 
 def server_context(certificate: Path, key: Path, client_ca: Path) -> ssl.SSLContext:
-    """A TLS context that asks for a client certificate; one that is sent must be signed by the cluster's authority. It
+    """A TLS context that asks for a client certificate; one that is sent must be signed by the cluster's CA. It
     follows its files."""
 
     def make() -> ssl.SSLContext:

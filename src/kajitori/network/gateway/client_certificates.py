@@ -5,7 +5,7 @@ from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.resources.certificates import Certificate, read_certificate
 from kajitori.network.gateway.grants import Grants
 from kajitori.network.gateway.model import RESOLVED, Condition, GatewayObjects, Listener
-from kajitori.network.gateway.policies import read_authorities
+from kajitori.network.gateway.policies import read_cas
 
 _GATEWAY = kinds.GATEWAY.kind
 
@@ -25,14 +25,14 @@ def read_validation(listener: Listener, gateway: Object, world: GatewayObjects, 
             problem = "False", "InvalidCACertificateKind", said
         elif rejected := grants.rejection(_GATEWAY, namespace, "ConfigMap", key):
             problem = rejected
-        elif isinstance(text := read_authorities(world.config_map(key)), ValueError):
+        elif isinstance(text := read_cas(world.config_map(key)), ValueError):
             problem = "False", "InvalidCACertificateRef", f"ConfigMap {key}: {text}"
         else:
             found.append(text)
         if problem:
             listener.conditions.setdefault("ResolvedRefs", problem)
     if found:
-        listener.authorities = "\n".join(found)
+        listener.cas = "\n".join(found)
         listener.takes_strangers = validation.get("mode") == "AllowInsecureFallback"
     else:
         said = "client certificates are required, but no valid CA certificate is configured"

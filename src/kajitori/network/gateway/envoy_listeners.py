@@ -112,9 +112,9 @@ def _chain(one: Listener, filters: list[Resource], protocols: Sequence[str] = ()
     if not one.terminates:
         return {"filters": filters}
     names = dict.fromkeys(certificate.resource["name"] for certificate in one.certificates)
-    if not one.authorities:
+    if not one.cas:
         return {"filters": filters, "transport_socket": tls_socket(names, protocols)}
-    validation: Resource = {"trusted_ca": {"inline_string": one.authorities}}
+    validation: Resource = {"trusted_ca": {"inline_string": one.cas}}
     if one.takes_strangers:
         validation["trust_chain_verification"] = "ACCEPT_UNTRUSTED"
     socket = tls_socket(names, protocols, validation_context=validation)

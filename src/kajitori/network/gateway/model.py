@@ -67,7 +67,7 @@ class Listener:
     conditions: Conditions = field(default_factory=dict)
     kinds: tuple[str, ...] = ()
     certificates: list[Certificate] = field(default_factory=list)
-    authorities: str = ""
+    cas: str = ""
     """Certificates in PEM of those who sign clients' certificates; "" if clients need none."""
     takes_strangers: bool = False
     """Whether a client may come in whose certificate is missing or bad."""

@@ -13,7 +13,7 @@ from kajitori.network.gateway.model import RESOLVED, Condition, Conditions, Gate
 
 Resource = dict[str, Any]
 
-_SYSTEM_AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
+_SYSTEM_CAS = "/etc/ssl/certs/ca-certificates.crt"
 _GOOD: Condition = ("True", "Accepted", "the policy applies to connections to the Service")
 
 
@@ -23,7 +23,7 @@ class Policy:
     world: GatewayObjects
 
     @cached_property
-    def authorities(self) -> tuple[str, Condition]:
+    def cas(self) -> tuple[str, Condition]:
         """The certificates of the trusted CAs in PEM, and the condition ResolvedRefs."""
         found, problem = [], RESOLVED
         for reference in self._validation.get("caCertificateRefs") or ():
@@ -31,7 +31,7 @@ class Policy:
             if reference["group"] or reference["kind"] != "ConfigMap":
                 said = f"CA certificates must be in a ConfigMap, not in a {reference['kind']}"
                 problem = "False", "InvalidKind", said
-            elif isinstance(text := read_authorities(self.world.config_map(key)), ValueError):
+            elif isinstance(text := read_cas(self.world.config_map(key)), ValueError):
                 problem = "False", "InvalidCACertificateRef", f"ConfigMap {key}: {text}"
             else:
                 found.append(text)
@@ -43,7 +43,7 @@ class Policy:
 
     @property
     def is_usable(self) -> bool:
-        return bool(self.authorities[0]) or self._validation.get("wellKnownCACertificates") == "System"
+        return bool(self.cas[0]) or self._validation.get("wellKnownCACertificates") == "System"
 
     def conditions(self, *, is_first: bool) -> Conditions:
         accepted = _GOOD
@@ -51,13 +51,13 @@ class Policy:
             accepted = "False", "Conflicted", "an older BackendTLSPolicy targets the same Service port"
         elif not self.is_usable:
             accepted = "False", "NoValidCACertificate", "no valid CA certificate is configured"
-        return {"Accepted": accepted, "ResolvedRefs": self.authorities[1]}
+        return {"Accepted": accepted, "ResolvedRefs": self.cas[1]}
 
     def context(self, *, http2: bool) -> Resource:
         """An UpstreamTlsContext."""
         host = self._validation["hostname"]
         names = self._validation.get("subjectAltNames") or [{"type": "Hostname", "hostname": host}]
-        source = {"inline_string": self.authorities[0]} if self.authorities[0] else {"filename": _SYSTEM_AUTHORITIES}
+        source = {"inline_string": self.cas[0]} if self.cas[0] else {"filename": _SYSTEM_CAS}
         validation = {"trusted_ca": source, "match_typed_subject_alt_names": [_matcher(name) for name in names]}
         return tls_context(host, http2=http2, validation_context=validation)
 
@@ -68,7 +68,7 @@ def _matcher(name: Object) -> Resource:
     return {"san_type": "DNS", "matcher": {"exact": name["hostname"]}}
 
 
-def read_authorities(config_map: Object | None) -> str | ValueError:
+def read_cas(config_map: Object | None) -> str | ValueError:
     """The certificates under `ca.crt`, or what is wrong."""
     if config_map is None:
         return ValueError("it does not exist")

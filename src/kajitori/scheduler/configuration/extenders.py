@@ -56,15 +56,15 @@ def _access(section: Section) -> ClusterAccess:
     url = section.text("urlPrefix", required=True)
     if not url.startswith(("http://", "https://")):
         raise section.error("urlPrefix", f"{url!r}: must begin with http:// or https://")
-    authority = _pem(tls, "caData", "caFile")
+    ca = _pem(tls, "caData", "caFile")
     return ClusterAccess(
         server=url,
-        certificate_authority=authority,
+        certificate_authority=ca,
         client_certificate=_pem(tls, "certData", "certFile"),
         client_key=_pem(tls, "keyData", "keyFile"),
         tls_server_name=tls.text("serverName"),
-        # Without an authority no certificate could be verified; upstream decides the same.
-        insecure_skip_tls_verify=tls.flag("insecure") or (section.flag("enableHTTPS") and not authority),
+        # Without a CA no certificate could be verified; upstream decides the same.
+        insecure_skip_tls_verify=tls.flag("insecure") or (section.flag("enableHTTPS") and not ca),
     )
 
 

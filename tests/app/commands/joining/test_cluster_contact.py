@@ -15,13 +15,13 @@ import pytest
 
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.apiserver.authn import pki
-from kajitori.app.commands.joining.cluster_contact import key_hashes, trusted_authority
+from kajitori.app.commands.joining.cluster_contact import key_hashes, trusted_ca
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock
 
 NOW_S = float(int(time.time()))
 """TLS compares the times in certificates with the machine's own."""
-OURS, OTHER = pki.create_authority("kubernetes", NOW_S), pki.create_authority("kubernetes", NOW_S)
+OURS, OTHER = pki.create_ca("kubernetes", NOW_S), pki.create_ca("kubernetes", NOW_S)
 
 
 class Fixed(SystemClock):
@@ -31,8 +31,8 @@ class Fixed(SystemClock):
         return NOW_S
 
 
-def cluster_info(authority: bytes) -> bytes:
-    cluster = {"certificate-authority-data": base64.b64encode(authority).decode()}
+def cluster_info(ca: bytes) -> bytes:
+    cluster = {"certificate-authority-data": base64.b64encode(ca).decode()}
     return json.dumps({"data": {"kubeconfig": dump_yaml({"clusters": [{"cluster": cluster}]}).decode()}}).encode()
 
 
@@ -61,7 +61,7 @@ async def answering(folder: Path, body: bytes, *, behind_s: float = 0.0, signer:
 def contact(folder: Path, body: bytes, wanted: str, *, behind_s: float = 0.0) -> bytes:
     async def main() -> bytes:
         async with answering(folder, body, behind_s=behind_s) as address:
-            return await trusted_authority(address, wanted, Fixed())
+            return await trusted_ca(address, wanted, Fixed())
 
     return asyncio.run(main())
 
@@ -72,7 +72,7 @@ def test_hash_is_of_the_ca_public_key() -> None:
     assert key_hashes(OURS.certificate + OTHER.certificate)[0] == f"sha256:{hashlib.sha256(der).hexdigest()}"
 
 
-def test_the_authority_with_the_wanted_hash_is_trusted(tmp_path: Path) -> None:
+def test_the_ca_with_the_wanted_hash_is_trusted(tmp_path: Path) -> None:
     both = OTHER.certificate + OURS.certificate
     assert contact(tmp_path, cluster_info(both), key_hashes(OURS.certificate)[0]) == both
 
@@ -82,13 +82,13 @@ def test_response_with_an_injected_ca_is_rejected(tmp_path: Path) -> None:
 
     async def main() -> None:
         async with answering(tmp_path, body, signer=OTHER) as address:
-            await trusted_authority(address, key_hashes(OURS.certificate)[0], Fixed())
+            await trusted_ca(address, key_hashes(OURS.certificate)[0], Fixed())
 
     with pytest.raises(CommandError, match="another host may be impersonating it"):
         asyncio.run(main())
 
 
-def test_another_authority_is_rejected(tmp_path: Path) -> None:
+def test_another_ca_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="is not the cluster of this join command"):
         contact(tmp_path, cluster_info(OTHER.certificate), key_hashes(OURS.certificate)[0])
 

@@ -38,7 +38,7 @@ def at_a_server(folder: Path, scenario: Callable[[Secured, Client], Awaitable[No
     """Tell the scenario to a whole API server; its client has the rights of a token."""
     published = JoiningFacts(
         reached_at=SERVER,
-        authority=b"",
+        ca=b"",
         port=FACTS.port,
         pod_cidr=FACTS.pod_cidr,
         service_cidr=FACTS.service_cidr,
@@ -146,9 +146,9 @@ def test_join_on_the_first_machine_does_not_suggest_removing_its_cluster(tmp_pat
     write_record(layout, ClusterRecord())
     prepare(layout, ClusterRecord(), 1_800_000_000.0)
     own = key_hashes((layout.pki / "ca.crt").read_bytes())[0]
-    for authority, answer in ((own, "on the new machine"), ("sha256:00", "already contains a cluster")):
+    for ca, answer in ((own, "on the new machine"), ("sha256:00", "already contains a cluster")):
         with pytest.raises(CommandError, match=answer):
-            join(JoinOptions(data_dir=tmp_path, server=SERVER, token="abcdef.0123456789abcdef", ca=authority))
+            join(JoinOptions(data_dir=tmp_path, server=SERVER, token="abcdef.0123456789abcdef", ca=ca))
 
 
 def test_joined_machine_restarts_at_its_current_address(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from kajitori.apiserver.authn.rotation import STORE_AUTHORITY, Rotation
+from kajitori.apiserver.authn.rotation import STORE_CA, Rotation
 from kajitori.app.commands.joining.keys_transfer import collect, install, seal, unseal
 from kajitori.cli.interface import CommandError
 from kajitori.credentials.prepare import prepare
@@ -41,9 +41,9 @@ def test_another_machine_gets_keys_and_settings(layout: Layout, tmp_path: Path) 
 
 
 def test_joining_server_is_trusted_by_members_with_the_previous_ca(layout: Layout, tmp_path: Path) -> None:
-    """A change of the authorities may be under way, or have been interrupted."""
-    earlier = (layout.pki / f"{STORE_AUTHORITY}.crt").read_bytes()
-    rotation = Rotation(layout.pki, STORE_AUTHORITY)
+    """A change of the CAs may be under way, or have been interrupted."""
+    earlier = (layout.pki / f"{STORE_CA}.crt").read_bytes()
+    rotation = Rotation(layout.pki, STORE_CA)
     rotation.begin(NOW_S)
     rotation.switch(NOW_S)
     other = Layout(tmp_path / "second")

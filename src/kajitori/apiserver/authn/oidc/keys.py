@@ -22,8 +22,8 @@ requests to the issuer."""
 _KEYS_MAX = 256
 
 
-def https_fetch(authority: bytes, clock: Clock) -> Fetch:
-    """Makes a function that fetches over TLS. `authority` is the trusted PEM bundle; empty trusts that of the
+def https_fetch(ca: bytes, clock: Clock) -> Fetch:
+    """Makes a function that fetches over TLS. `ca` is the trusted PEM bundle; empty trusts that of the
     machine."""
 
     async def fetch(url: str) -> bytes:
@@ -31,7 +31,7 @@ def https_fetch(authority: bytes, clock: Clock) -> Fetch:
         server = f"{parts.scheme}://{parts.netloc}"
         transport: Transport | None = None
         try:
-            access = ClusterAccess(server=server, certificate_authority=authority)
+            access = ClusterAccess(server=server, certificate_authority=ca)
             transport = Transport(access, clock, "kajitori-apiserver", TransportSettings(timeout_s=10.0))
             target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
             answer = await transport.request("GET", target, b"", {})

@@ -26,14 +26,14 @@ _ONLY_SIGNATURE: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Issuer:
-    """An issuer's configuration. `authority` is a PEM bundle; empty trusts that of the machine."""
+    """An issuer's configuration. `ca` is a PEM bundle; empty trusts that of the machine."""
 
     url: str
     audiences: tuple[str, ...]
     mappings: Mappings
     algorithms: tuple[str, ...] = ALGORITHMS
     discovery_url: str = ""
-    authority: bytes = b""
+    ca: bytes = b""
 
 
 class IdTokens:

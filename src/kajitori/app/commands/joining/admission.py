@@ -16,7 +16,7 @@ from kajitori.app.commands.joining.cluster_contact import (
     ClusterFacts,
     bootstrap_client,
     read_facts,
-    trusted_authority,
+    trusted_ca,
 )
 from kajitori.app.commands.preflight import check_start
 from kajitori.app.wiring.version_skew import reject_older_server
@@ -43,8 +43,8 @@ async def introduce(
     """The record of a machine that fits the cluster, and the response of `ask`, which is called with a client that has
     a token, the cluster's CA, and this record. Raises CommandError."""
     name = node_name(options.name or (before.joined_as if before else ""))
-    authority = await trusted_authority(options.server, options.ca, clock)
-    client = bootstrap_client(options.server, authority, options.token, clock)
+    ca = await trusted_ca(options.server, options.ca, clock)
+    client = bootstrap_client(options.server, ca, options.token, clock)
     try:
         facts = await read_facts(client, options.server)
         await reject_older_server(client, options.server)
@@ -54,7 +54,7 @@ async def introduce(
         await asyncio.to_thread(check_start, layout, record)
         await reject_clashing_networks(record)
         await reject_taken_name(client, name)
-        return record, await ask(client, authority, record)
+        return record, await ask(client, ca, record)
     except (StatusError, Disconnected) as error:
         raise CommandError(
             f"{options.server} did not let this machine join ({error}): retry, or run `kajitori status` on that server"

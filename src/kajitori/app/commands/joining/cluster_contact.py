@@ -59,7 +59,7 @@ def key_hashes(certificates: bytes) -> list[str]:
     return [_HASH + hashlib.sha256(der).hexdigest() for der in ders]
 
 
-async def trusted_authority(server: str, wanted: str, clock: Clock) -> bytes:
+async def trusted_ca(server: str, wanted: str, clock: Clock) -> bytes:
     """The certificates of the cluster's CAs, PEM, if one has the wanted hash. Raises CommandError.
 
     Anybody may have given the first response, and may have put a CA of his own beside that one. The server then
@@ -88,7 +88,7 @@ async def _cluster_info(server: str, access: ClusterAccess, clock: Clock) -> tup
         raise _unreachable(server, error) from error
     finally:
         await client.close()
-    if found := _authority(body) if code == 200 else b"":
+    if found := _ca(body) if code == 200 else b"":
         return found, headers
     raise CommandError(
         f"{server} returned no valid cluster-info (status {code}): it must run this version of Kajitori and allow "
@@ -96,7 +96,7 @@ async def _cluster_info(server: str, access: ClusterAccess, clock: Clock) -> tup
     )
 
 
-def _authority(body: bytes) -> bytes:
+def _ca(body: bytes) -> bytes:
     """The CA in the response; empty if it has none."""
     try:
         kubeconfig = load_yaml(orjson.loads(body)["data"]["kubeconfig"])
@@ -117,8 +117,8 @@ def _reject_other_time(server: str, headers: Mapping[str, str], now_s: float) ->
         )
 
 
-def bootstrap_client(server: str, authority: bytes, token: str, clock: Clock) -> HttpClient:
-    access = ClusterAccess(server=f"https://{server}", certificate_authority=authority, token=token)
+def bootstrap_client(server: str, ca: bytes, token: str, clock: Clock) -> HttpClient:
+    access = ClusterAccess(server=f"https://{server}", certificate_authority=ca, token=token)
     return HttpClient(access, clock, settings=_QUICK)
 
 

@@ -47,9 +47,9 @@ def join(options: JoinOptions) -> None:
         return
     clock = SystemClock()
 
-    async def ask_identity(client: HttpClient, authority: bytes, record: ClusterRecord) -> Identity:
+    async def ask_identity(client: HttpClient, ca: bytes, record: ClusterRecord) -> Identity:
         earlier = read_pair(layout.pki / "identities" / record.joined_as)
-        return await node_identity(client, options.server, authority, record, clock, earlier)
+        return await node_identity(client, options.server, ca, record, clock, earlier)
 
     record, identity = asyncio.run(introduce(layout, before, options, clock, ask_identity))
     data_dir.make(layout, with_runtime=True)
@@ -78,20 +78,20 @@ def _reject_other_cluster(layout: Layout, before: ClusterRecord | None, options:
         data_dir.reject_foreign(layout)
         return
     remove = f"`kajitori down --purge --keep-volumes --data-dir {layout.root}` removes it, except for its volumes"
-    authority = layout.pki / "ca.crt"
-    is_known = authority.exists() and options.ca in key_hashes(authority.read_bytes())
+    ca = layout.pki / "ca.crt"
+    is_known = ca.exists() and options.ca in key_hashes(ca.read_bytes())
     if not before.role.has_joined:
         if is_known:
             raise CommandError("this machine created that cluster: run the join command on the new machine")
         raise CommandError(f"{layout.root} already contains a cluster: {remove}")
     if before.role.is_server and not options.control_plane:
         raise CommandError(f"this machine is a server of its cluster: start it with `kajitori up`; {remove}")
-    if authority.exists() and not is_known:
+    if ca.exists() and not is_known:
         raise CommandError(f"this machine is the node {before.joined_as} of another cluster: {remove}")
 
 
 async def node_identity(
-    client: Client, server: str, authority: bytes, record: ClusterRecord, clock: Clock, earlier: Pair | None = None
+    client: Client, server: str, ca: bytes, record: ClusterRecord, clock: Clock, earlier: Pair | None = None
 ) -> Identity:
     """Both certificates of the node. `client` may ask for a node's first certificate. A machine that joins again proves
     with its `earlier` certificate that it is this node, which may still count as alive."""
@@ -100,7 +100,7 @@ async def node_identity(
     async def signed_as(identity: Pair, purpose: Purpose, names: Sequence[str] = ()) -> Pair:
         access = ClusterAccess(
             server=f"https://{server}",
-            certificate_authority=authority,
+            certificate_authority=ca,
             client_certificate=identity.certificate,
             client_key=identity.key,
         )
@@ -114,7 +114,7 @@ async def node_identity(
         with suppress(StatusError, Disconnected, OSError, ValueError):  # It has expired, is damaged or of a former CA.
             pair = await signed_as(earlier, CLIENT)
     pair = pair or await first_certificate(client, name, clock)
-    return Identity(authority, pair, await signed_as(pair, SERVING, (name, *record.node_addresses(name))), (server,))
+    return Identity(ca, pair, await signed_as(pair, SERVING, (name, *record.node_addresses(name))), (server,))
 
 
 async def first_certificate(client: Client, name: str, clock: Clock) -> Pair:

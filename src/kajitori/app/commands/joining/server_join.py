@@ -15,7 +15,7 @@ from kajitori.app.settings.secure_defaults import confined
 from kajitori.app.wiring.version_skew import reject_distant_server
 from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.interface import Client
-from kajitori.credentials.prepare import forget_authorities, prepare
+from kajitori.credentials.prepare import forget_cas, prepare
 from kajitori.datadir import data_dir
 from kajitori.datadir.failure import about_file
 from kajitori.datadir.known_servers import write_servers
@@ -31,7 +31,7 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
     program()
     clock = SystemClock()
 
-    async def ask_keys(client: Client, _authority: bytes, _record: ClusterRecord) -> ServerKeys:
+    async def ask_keys(client: Client, _ca: bytes, _record: ClusterRecord) -> ServerKeys:
         await reject_distant_server(client, options.server)
         return await fetch(client, options.token, options.key)
 
@@ -50,7 +50,7 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
         layout.logs.mkdir(parents=True, exist_ok=True)
     except BaseException as error:
         if before is None or not before.role.is_server:
-            forget_authorities(layout)
+            forget_cas(layout)
         if not was_node:
             layout.identity(record.joined_as).unlink(missing_ok=True)  # or it would start as a mere node
         if isinstance(error, OSError):

@@ -3,7 +3,7 @@
 import ssl
 
 
-def trusting(authorities: bytes) -> ssl.SSLContext:
+def trusting(cas: bytes) -> ssl.SSLContext:
     """Verifies a server by these CAs (PEM), by the host's when there are none. Raises ValueError, ssl.SSLError.
 
     Certificates are checked as Go checks them, because people make theirs for Go: a CA may be any certificate
@@ -12,7 +12,7 @@ def trusting(authorities: bytes) -> ssl.SSLContext:
     """
     # Between the certificates there may be names in any language. A file with nothing else must not come to mean "no
     # CAs".
-    context = ssl.create_default_context(cadata=authorities.decode("ascii", "backslashreplace") or None)
+    context = ssl.create_default_context(cadata=cas.decode("ascii", "backslashreplace") or None)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context

@@ -1,4 +1,4 @@
-"""The authority of a cluster of several machines is replaced while an application runs and people use the API."""
+"""The CA of a cluster of several machines is replaced while an application runs and people use the API."""
 
 import pytest
 

@@ -9,13 +9,13 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from kajitori.client.authorities import trusting
+from kajitori.client.trusted_cas import trusting
 
 START, END = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2020, 2100))
 PEM = serialization.Encoding.PEM
 
 
-def plain(name, issuer=None, *, authority=False):
+def plain(name, issuer=None, *, ca=False):
     """A certificate and its key with hardly an extension, as people make them by hand; signed by `issuer`, or by
     itself."""
     key = ec.generate_private_key(ec.SECP256R1())
@@ -24,7 +24,7 @@ def plain(name, issuer=None, *, authority=False):
     builder = x509.CertificateBuilder().subject_name(subject).issuer_name(signer.subject if signer else subject)
     builder = builder.public_key(key.public_key()).serial_number(x509.random_serial_number())
     builder = builder.not_valid_before(START).not_valid_after(END)
-    if authority:
+    if ca:
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=False)
     else:
         builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
@@ -69,28 +69,28 @@ def defaults_of_python_3_13(monkeypatch):
 
 
 def test_certificate_needs_only_names_and_an_issuer(tmp_path):
-    authority = plain("authority", authority=True)
-    shake(trusting(pem(authority)), tmp_path, plain("hook.team.svc", authority))
+    ca = plain("authority", ca=True)
+    shake(trusting(pem(ca)), tmp_path, plain("hook.team.svc", ca))
     by_itself = plain("hook.team.svc")
     shake(trusting(pem(by_itself)), tmp_path, by_itself)
 
 
 def test_intermediate_ca_can_be_a_trust_anchor(tmp_path):
-    between = plain("between", plain("authority", authority=True), authority=True)
+    between = plain("between", plain("authority", ca=True), ca=True)
     shake(trusting(pem(between)), tmp_path, plain("hook.team.svc", between), between)
 
 
 def test_bundle_may_have_non_ascii_names(tmp_path):
-    authority = plain("authority", authority=True)
-    shake(trusting("Főtanúsítvány\n".encode() + pem(authority)), tmp_path, plain("hook.team.svc", authority))
+    ca = plain("authority", ca=True)
+    shake(trusting("Főtanúsítvány\n".encode() + pem(ca)), tmp_path, plain("hook.team.svc", ca))
 
 
 def test_untrusted_certificates_are_rejected(tmp_path):
-    authority, namesake = (plain("authority", authority=True) for _ in range(2))
+    ca, namesake = (plain("authority", ca=True) for _ in range(2))
     with pytest.raises(ssl.SSLCertVerificationError, match="verify failed"):
-        shake(trusting(pem(authority)), tmp_path, plain("hook.team.svc", namesake))
+        shake(trusting(pem(ca)), tmp_path, plain("hook.team.svc", namesake))
     with pytest.raises(ssl.SSLCertVerificationError, match=r"not valid for 'hook\.team\.svc'"):
-        shake(trusting(pem(authority)), tmp_path, plain("other", authority))
+        shake(trusting(pem(ca)), tmp_path, plain("other", ca))
 
 
 @pytest.mark.parametrize("bundle", [b"no certificate", "Főtanúsítvány".encode(), b"\xff\xfe"])
