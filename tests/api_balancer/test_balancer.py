@@ -10,7 +10,7 @@ import pytest
 from kajitori.api.errors import ServiceUnavailable
 from kajitori.api_balancer.balancer import LEARN_S, ApiBalancer
 from kajitori.api_balancer.choice import REMEMBERED_MAX, rebalanced, remembered
-from kajitori.datadir.known_servers import ANSWER_S
+from kajitori.datadir.known_servers import RESPONSE_S
 from kajitori.kit.clock import VirtualClock
 
 A, B, C = "192.0.2.1:6443", "192.0.2.2:6443", "192.0.2.3:6443"
@@ -34,7 +34,7 @@ class Cluster:
     async def is_ready(self, server: str) -> bool:
         self.asked.append(server)
         if server in self.frozen:
-            await self.clock.sleep(ANSWER_S)
+            await self.clock.sleep(RESPONSE_S)
             return False
         await self.clock.sleep(self.delays_s.get(server, 0.001))
         return server not in self.ill

@@ -44,13 +44,13 @@ class Server:
         path, _, query = path.partition("?")
         content = orjson.dumps(body) if body is not None else b""
         headers = {"content-type": media, "connection": "upgrade", "upgrade": "SPDY/3.1"}
-        response = await self.plane.server.answer(Request(method, path, Query(query), headers, content), ADMIN)
+        response = await self.plane.server.respond(Request(method, path, Query(query), headers, content), ADMIN)
         return response.status, orjson.loads(response.body) if response.body.startswith(b"{") else {}
 
     async def ok(self, method: str, path: str, body: Any = None, media: str = "application/json") -> Object:
-        status, answer = await self.ask(method, path, body, media)
-        assert status < 300, str(answer)
-        return answer
+        status, response = await self.ask(method, path, body, media)
+        assert status < 300, str(response)
+        return response
 
     async def forbid(self, name: str, operation: str, resource: str, expression: str) -> None:
         """Adds a policy that rejects this request unless the expression is true."""
@@ -101,20 +101,20 @@ def test_admission_sees_streaming_requests_with_their_options(tmp_path: Path) ->
     async def scenario(server: Server) -> None:
         await server.ok("POST", "/api/v1/namespaces/default/pods", POD)
         exec_path = "/api/v1/namespaces/default/pods/web/exec"
-        status, answer = await server.ask("POST", f"{exec_path}?command=sh&container=c&stdout=1")
-        assert (status, answer["message"]) == (400, "pod web does not have a host assigned")
+        status, response = await server.ask("POST", f"{exec_path}?command=sh&container=c&stdout=1")
+        assert (status, response["message"]) == (400, "pod web does not have a host assigned")
         check = "object.command[0] != 'sh' && request.kind.kind == 'PodExecOptions' && request.operation == 'CONNECT'"
         await server.forbid("exec", "CONNECT", "pods/exec", check)
-        status, answer = await server.ask("POST", f"{exec_path}?command=sh&container=c&stdout=1")
+        status, response = await server.ask("POST", f"{exec_path}?command=sh&container=c&stdout=1")
         assert status == 422
-        assert "denied request: failed expression" in answer["message"]
-        status, answer = await server.ask("POST", f"{exec_path}?command=ls&container=c&stdout=1")
-        assert answer["message"] == "pod web does not have a host assigned"
+        assert "denied request: failed expression" in response["message"]
+        status, response = await server.ask("POST", f"{exec_path}?command=ls&container=c&stdout=1")
+        assert response["message"] == "pod web does not have a host assigned"
         await server.forbid("proxy", "CONNECT", "pods/proxy", "object.path != '/secret' && oldObject == null")
-        status, answer = await server.ask("GET", "/api/v1/namespaces/default/pods/web/proxy/secret")
+        status, response = await server.ask("GET", "/api/v1/namespaces/default/pods/web/proxy/secret")
         assert status == 422
-        status, answer = await server.ask("GET", "/api/v1/namespaces/default/pods/web/proxy/other")
-        assert answer["message"] == "address not allowed"
+        status, response = await server.ask("GET", "/api/v1/namespaces/default/pods/web/proxy/other")
+        assert response["message"] == "address not allowed"
         await server.forbid("bare", "CONNECT", "pods/proxy", "has(object.path)")
         assert (await server.ask("GET", "/api/v1/namespaces/default/pods/web/proxy"))[0] == 422
 
@@ -170,8 +170,8 @@ def test_audit_log_records_the_issued_token(tmp_path: Path) -> None:
         path = "/api/v1/namespaces/default/serviceaccounts/default/token"
         headers = {"content-type": "application/json"}
         request = Request("POST", path, Query(""), headers, b'{"spec": {}}', trail=trail)
-        answer = orjson.loads((await server.plane.server.answer(request, ADMIN)).body)
-        claims = jwt.decode(answer["status"]["token"], options={"verify_signature": False})
+        reply = orjson.loads((await server.plane.server.respond(request, ADMIN)).body)
+        claims = jwt.decode(reply["status"]["token"], options={"verify_signature": False})
         assert trail.annotations["authentication.kubernetes.io/issued-credential-id"] == f"JTI={claims['jti']}"
 
     with_server(tmp_path, scenario)
@@ -186,9 +186,9 @@ def test_a_mutation_cannot_move_a_new_object_but_may_rename_it(tmp_path: Path) -
         assert (await server.ok("POST", maps, {"metadata": {"name": "old"}}))["metadata"]["name"] == "new"
         change = "[JSONPatch{op: 'replace', path: '/metadata/namespace', value: 'other'}]"
         await server.mutate("move", "CREATE", ":configmaps", change)
-        status, answer = await server.ask("POST", maps, {"metadata": {"name": "old"}})
+        status, response = await server.ask("POST", maps, {"metadata": {"name": "old"}})
         why = "the namespace of the provided object does not match the namespace sent on the request"
-        assert (status, answer["message"]) == (400, why)
+        assert (status, response["message"]) == (400, why)
 
     with_server(tmp_path, scenario)
 
@@ -225,8 +225,8 @@ def test_namespace_delete_has_a_uid_precondition(tmp_path: Path) -> None:
         await server.forbid(
             "spaces", "DELETE", ":namespaces", "request.options.preconditions.uid != oldObject.metadata.uid"
         )
-        status, answer = await server.ask("DELETE", "/api/v1/namespaces/team")
-        assert (status, "failed expression" in answer["message"]) == (422, True)
+        status, response = await server.ask("DELETE", "/api/v1/namespaces/team")
+        assert (status, "failed expression" in response["message"]) == (422, True)
 
     with_server(tmp_path, scenario)
 

@@ -16,7 +16,7 @@ from kajitori.client.batching_wire import RETRY_S, BatchingWire
 from kajitori.client.interface import Disconnected
 from kajitori.client.transport import TransportSettings
 from kajitori.client.verbs import WireClient
-from kajitori.client.wire import Answer
+from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import VirtualClock
 from tests.support.apiserver.secured_server import Identity, World, within
 
@@ -35,16 +35,16 @@ class Link:
     def __init__(self, respond) -> None:
         self.respond, self.targets = respond, []
 
-    async def request(self, method, target, body, headers) -> Answer:
+    async def request(self, method, target, body, headers) -> WireResponse:
         self.targets.append(target)
         return await self.respond(target, body)
 
 
 def link_to(world: World, identity: str) -> Link:
-    async def respond(target: str, body: bytes) -> Answer:
+    async def respond(target: str, body: bytes) -> WireResponse:
         request = world.request(identity, "POST", target, body)
         response = await world.server._http.application(request)
-        return Answer(response.status, {}, response.body)
+        return WireResponse(response.status, {}, response.body)
 
     return Link(respond)
 
@@ -131,15 +131,15 @@ def test_only_components_may_batch_other_writes(tmp_path):
     within(tmp_path, scenario)
 
 
-def scripted(batch_answer) -> Link:
-    async def respond(target: str, body: bytes) -> Answer:
-        return batch_answer(body.count(b"\n") + 1) if target == PATH else Answer(201, {}, b"{}")
+def scripted(batch_response) -> Link:
+    async def respond(target: str, body: bytes) -> WireResponse:
+        return batch_response(body.count(b"\n") + 1) if target == PATH else WireResponse(201, {}, b"{}")
 
     return Link(respond)
 
 
-def accepting(count: int) -> Answer:
-    return Answer(200, {}, joined([(201, b"{}")] * count))
+def accepting(count: int) -> WireResponse:
+    return WireResponse(200, {}, joined([(201, b"{}")] * count))
 
 
 def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
@@ -156,7 +156,7 @@ def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
 @pytest.mark.parametrize("status", [403, 404])
 def test_a_server_without_batches_gets_single_requests(status):
     async def main():
-        link, clock = scripted(lambda _: Answer(status, {}, b"no")), VirtualClock()
+        link, clock = scripted(lambda _: WireResponse(status, {}, b"no")), VirtualClock()
         client = WireClient(BatchingWire(link, clock, SETTINGS))
         for wait_s in (0, 0, RETRY_S):
             await clock.advance(wait_s)
@@ -166,22 +166,22 @@ def test_a_server_without_batches_gets_single_requests(status):
     assert asyncio.run(main()) == [True, False, False, False, False, True, False, False]
 
 
-def lost(count: int) -> Answer:
+def lost(count: int) -> WireResponse:
     raise Disconnected("the server closed the connection")
 
 
 @pytest.mark.parametrize(
-    ("batch_answer", "error"),
+    ("batch_response", "error"),
     [
         (lost, Disconnected),
-        (lambda _: Answer(503, {}, b""), ServiceUnavailable),
-        (lambda _: Answer(200, {}, b"<html>"), Disconnected),
+        (lambda _: WireResponse(503, {}, b""), ServiceUnavailable),
+        (lambda _: WireResponse(200, {}, b"<html>"), Disconnected),
         (lambda count: accepting(count - 1), Disconnected),
     ],
 )
-def test_bindings_that_may_have_been_written_are_not_repeated(batch_answer, error):
+def test_bindings_that_may_have_been_written_are_not_repeated(batch_response, error):
     async def main():
-        link = scripted(batch_answer)
+        link = scripted(batch_response)
         return await bind_all(WireClient(BatchingWire(link, VirtualClock(), SETTINGS)), "a", "b"), link.targets
 
     outcomes, targets = asyncio.run(main())
@@ -204,7 +204,7 @@ def test_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_abandone
     async def main():
         abandoned = asyncio.Event()
 
-        async def respond(target: str, body: bytes) -> Answer:
+        async def respond(target: str, body: bytes) -> WireResponse:
             if b"/slow/" in body:
                 try:
                     await asyncio.Future()

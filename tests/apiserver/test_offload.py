@@ -30,11 +30,11 @@ def test_small_work_runs_inline_and_large_work_in_a_thread() -> None:
 
 def test_event_loop_stays_responsive_during_offloaded_work() -> None:
     async def scenario() -> None:
-        offloader, answered = Offloader(), threading.Event()
-        work = asyncio.ensure_future(offloader.run(LARGE_BYTES + 1, answered.wait, 60))
+        offloader, responded = Offloader(), threading.Event()
+        work = asyncio.ensure_future(offloader.run(LARGE_BYTES + 1, responded.wait, 60))
         await asyncio.sleep(0)
         assert offloader.busy == 1
-        answered.set()  # only a loop that is not blocked can do this
+        responded.set()  # only a loop that is not blocked can do this
         assert await work is True and offloader.busy == 0
         offloader.close()
 

@@ -217,13 +217,13 @@ def test_forbidden_response_does_not_reveal_whether_the_object_exists(
         existing = {"secrets": "s", "configmaps": "c", "pods": "p", "serviceaccounts": "default", "nodes": "node-1"}
         plural = path.split("/{}")[0].rpartition("/")[2]
         body = {} if method in ("POST", "PATCH") else None
-        answers = []
+        responses = []
         for name in (existing[plural], "absent"):
             response = await world.ask(identity, method, path.format(name), body, patch=method == "PATCH")
             assert response.status == 403
             shown = (response.body.replace(f'"{name}"'.encode(), b'"*"'), response.headers, response.content_type)
-            answers.append((shown[0].replace(f'\\"{name}\\"'.encode(), b'\\"*\\"'), *shown[1:]))
-        assert answers[0] == answers[1]
+            responses.append((shown[0].replace(f'\\"{name}\\"'.encode(), b'\\"*\\"'), *shown[1:]))
+        assert responses[0] == responses[1]
 
     within(tmp_path, scenario)
 
@@ -341,7 +341,7 @@ def _odd_path(rng: random.Random) -> str:
 
 @pytest.mark.parametrize("identity", ["nobody", "user", "viewer", "sa", "node-2", "actor", "acting", "sched", "forged"])
 def test_unusual_requests_cannot_read_a_secret(tmp_path: Path, identity: str) -> None:
-    """The requests combine paths, methods, queries and forms of answers at random, with a fixed seed."""
+    """The requests combine paths, methods, queries and forms of responses at random, with a fixed seed."""
 
     async def scenario(world: World) -> None:
         data = {"stringData": {"a": MARK}, "metadata": {"annotations": {"note": MARK}}}

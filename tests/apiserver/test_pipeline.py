@@ -88,8 +88,8 @@ async def ask(plane, path, token="", method="GET", **headers):
 def test_invalid_token_is_unauthorized(in_cluster):
     async def scenario(plane):
         secured(plane)
-        status, answer = await ask(plane, "/api/v1/pods", "bad")
-        assert status == 401 and answer["reason"] == "Unauthorized" and answer["message"] == "Unauthorized"
+        status, response = await ask(plane, "/api/v1/pods", "bad")
+        assert status == 401 and response["reason"] == "Unauthorized" and response["message"] == "Unauthorized"
 
     in_cluster(scenario)
 
@@ -120,8 +120,8 @@ def test_invalid_token_is_unauthorized(in_cluster):
 def test_forbidden_message_matches_upstream(in_cluster, method, path, message):
     async def scenario(plane):
         secured(plane)
-        status, answer = await ask(plane, path, "jane", method)
-        assert (status, answer["reason"], answer["message"]) == (403, "Forbidden", message)
+        status, response = await ask(plane, path, "jane", method)
+        assert (status, response["reason"], response["message"]) == (403, "Forbidden", message)
 
     in_cluster(scenario)
 
@@ -130,8 +130,8 @@ def test_request_without_credentials_is_anonymous(in_cluster):
     async def scenario(plane):
         secured(plane, "get /version")
         assert (await ask(plane, "/version"))[0] == 200
-        status, answer = await ask(plane, "/api/v1/pods")
-        assert status == 403 and 'User "system:anonymous"' in answer["message"]
+        status, response = await ask(plane, "/api/v1/pods")
+        assert status == 403 and 'User "system:anonymous"' in response["message"]
 
     in_cluster(scenario)
 
@@ -140,9 +140,11 @@ def test_every_request_has_an_audit_id_that_the_client_may_set(in_cluster):
     async def scenario(plane):
         secured(plane, "get /version")
         pipeline = plane.server._pipeline
-        chosen = await pipeline.answer(Request("GET", "/version", headers={"audit-id": "mine"}), None)
+        chosen = await pipeline.respond(Request("GET", "/version", headers={"audit-id": "mine"}), None)
         assert b"Audit-Id: mine\r\n" in chosen.lines
-        given = [(await pipeline.answer(Request("GET", path), None)).lines for path in ("/version", "/api", "/version")]
+        given = [
+            (await pipeline.respond(Request("GET", path), None)).lines for path in ("/version", "/api", "/version")
+        ]
         assert len({line for line in given if b"Audit-Id: " in line}) == 3
 
     in_cluster(scenario)
@@ -151,8 +153,8 @@ def test_every_request_has_an_audit_id_that_the_client_may_set(in_cluster):
 def test_impersonation(in_cluster):
     async def scenario(plane):
         rules = secured(plane, "list pods")
-        status, answer = await ask(plane, "/api/v1/pods", "jane", impersonate_user="bob")
-        assert status == 403 and 'cannot impersonate-on:user-info:list resource "pods"' in answer["message"]
+        status, response = await ask(plane, "/api/v1/pods", "jane", impersonate_user="bob")
+        assert status == 403 and 'cannot impersonate-on:user-info:list resource "pods"' in response["message"]
         status, _ = await ask(
             plane, "/api/v1/pods", "root", impersonate_user="bob", impersonate_group="a\nb, c", impersonate_uid="7"
         )
@@ -233,11 +235,11 @@ def test_special_handlers_answer_subresources_paths_and_groups(in_cluster):
         seen = []
 
         def handler(text):
-            async def answer(context):
+            async def respond(context):
                 seen.append((text, context.namespace, context.name, context.user.name))
                 return Response(200, text.encode(), "text/plain")
 
-            return answer
+            return respond
 
         secured(
             plane,

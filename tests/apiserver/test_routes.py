@@ -69,9 +69,9 @@ def test_methods_of_paths(in_cluster, method, path, status):
 def test_unknown_resource_in_a_served_group_is_not_found(in_cluster, path):
     async def scenario(plane):
         status, headers, body = await plane.client.raw("GET", path)
-        answer = orjson.loads(body)
-        assert (status, headers["content-type"], answer["reason"]) == (404, "application/json", "NotFound")
-        assert answer["message"] == "the server could not find the requested resource"
+        response = orjson.loads(body)
+        assert (status, headers["content-type"], response["reason"]) == (404, "application/json", "NotFound")
+        assert response["message"] == "the server could not find the requested resource"
 
     in_cluster(scenario)
 

@@ -25,12 +25,12 @@ def test_every_post_start_hook_is_reported_by_the_health_endpoints(tmp_path):
     async def scenario():
         async with secured_server(tmp_path, SystemClock()) as secured:
             for endpoint in ("/healthz", "/livez", "/readyz"):
-                response = await secured.server.answer(Request("GET", endpoint, Query("verbose")), ADMIN)
+                response = await secured.server.respond(Request("GET", endpoint, Query("verbose")), ADMIN)
                 assert response.status == 200
                 lines = set(response.body.decode().splitlines())
                 assert {f"[+]{name} ok" for name in LOOP_OF} <= lines
             await secured.guard.stop()
-            response = await secured.server.answer(Request("GET", "/livez", Query("verbose")), ADMIN)
+            response = await secured.server.respond(Request("GET", "/livez", Query("verbose")), ADMIN)
             assert response.status == 500
             assert b"[-]poststarthook/crd-informer-synced failed: reason withheld" in response.body
 

@@ -18,7 +18,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.testing.requests import ADMIN
 from kajitori.testing.secured import secured_server
 
-Answer = tuple[int, dict[str, Any]]
+Response = tuple[int, dict[str, Any]]
 
 
 class Server:
@@ -38,7 +38,7 @@ class Server:
         token: str = "",
         patch: str = "",
         accept: str = "",
-    ) -> Answer:
+    ) -> Response:
         path, _, query = path.partition("?")
         headers = {"content-type": patch or "application/json"}
         if token:
@@ -48,14 +48,14 @@ class Server:
         content = body if isinstance(body, bytes) else orjson.dumps(body) if body is not None else b""
         request = Request(method, path, Query(query), headers, content)
         pipeline = self.server._pipeline
-        response = await (pipeline.answer(request, user) if user else pipeline(request))
+        response = await (pipeline.respond(request, user) if user else pipeline(request))
         document = orjson.loads(response.body) if response.body.startswith(b"{") else {}
         return response.status, document
 
     async def ok(self, method: str, path: str, body: Any = None, **more: Any) -> dict[str, Any]:
-        status, answer = await self.ask(method, path, body, **more)
-        assert status < 300, str(answer)
-        return answer
+        status, response = await self.ask(method, path, body, **more)
+        assert status < 300, str(response)
+        return response
 
 
 def with_server(tmp_path: Path, scenario: Callable[[Server], Awaitable[None]], **settings: Any) -> None:
@@ -95,9 +95,9 @@ def test_a_pod_from_creation_to_its_own_token(tmp_path: Path) -> None:
         token = request["status"]["token"]
         review = await api.ok("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", {}, user=None, token=token)
         assert review["status"]["userInfo"]["username"] == "system:serviceaccount:default:default"
-        status, answer = await api.ask("GET", PODS, user=None, token=token)
+        status, response = await api.ask("GET", PODS, user=None, token=token)
         assert status == 403
-        assert answer["message"] == (
+        assert response["message"] == (
             'pods is forbidden: User "system:serviceaccount:default:default" cannot list resource "pods" in API group '
             '"" in the namespace "default"'
         )
@@ -128,8 +128,8 @@ def test_services_get_addresses_and_return_them(tmp_path: Path) -> None:
         assert web["spec"]["clusterIP"].startswith("10.96.")
         assert 30000 <= web["spec"]["ports"][0]["nodePort"] < 32768
         taken = {"metadata": {"name": "two"}, "spec": {"clusterIP": web["spec"]["clusterIP"], "ports": ports}}
-        status, answer = await api.ask("POST", services, taken)
-        assert (status, answer["reason"]) == (422, "Invalid")
+        status, response = await api.ask("POST", services, taken)
+        assert (status, response["reason"]) == (422, "Invalid")
         change = {"spec": {"selector": {"a": "c"}}}
         kept = await api.ok("PATCH", f"{services}/web", change, patch="application/merge-patch+json")
         assert kept["spec"]["clusterIP"] == web["spec"]["clusterIP"]
@@ -190,8 +190,8 @@ def test_a_custom_kind_is_served_as_soon_as_it_is_defined(tmp_path: Path) -> Non
         assert created["spec"] == {"size": 3}
         assert created["metadata"]["generation"] == 1
         wrong = {**widget, "metadata": {"name": "bad"}, "spec": {"size": "big"}}
-        status, answer = await api.ask("POST", widgets, wrong)
-        assert (status, answer["reason"]) == (422, "Invalid")
+        status, response = await api.ask("POST", widgets, wrong)
+        assert (status, response["reason"]) == (422, "Invalid")
         assert [w["metadata"]["name"] for w in (await api.ok("GET", widgets))["items"]] == ["w"]
         await api.ok("DELETE", f"{crds}/widgets.example.com")
         async with asyncio.timeout(60):
@@ -208,8 +208,8 @@ def test_reviews_have_no_table(tmp_path: Path) -> None:
         path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
         review = {"spec": {"nonResourceAttributes": {"path": "/", "verb": "get"}}}
         table = "application/json;as=Table;v=v1;g=meta.k8s.io"
-        status, answer = await api.ask("POST", path, review, accept=table)
-        assert (status, answer["reason"]) == (406, "NotAcceptable")
+        status, response = await api.ask("POST", path, review, accept=table)
+        assert (status, response["reason"]) == (406, "NotAcceptable")
         assert (await api.ok("POST", path, review, accept=f"{table},application/json"))["status"]["allowed"]
 
     with_server(tmp_path, scenario)
@@ -238,8 +238,8 @@ def test_custom_objects_get_defaults_added_after_their_creation(tmp_path: Path) 
         null = {**widget, "metadata": {"name": "n"}, "spec": {"a": None}}
         assert (await api.ok("POST", "/apis/example.com/v1/widgets?dryRun=All", null))["spec"] == {}
         apply = "/apis/example.com/v1/widgets/n?fieldManager=m"  # the merged object is not decoded, so null stays
-        status, answer = await api.ask("PATCH", apply, null, patch="application/apply-patch+yaml")
-        assert (status, answer["details"]["causes"][0]["field"]) == (422, "spec.a")
+        status, response = await api.ask("PATCH", apply, null, patch="application/apply-patch+yaml")
+        assert (status, response["details"]["causes"][0]["field"]) == (422, "spec.a")
         made = await api.ok("GET", f"{crds}/widgets.example.com")
         for version in made["spec"]["versions"]:
             properties = version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]
@@ -280,9 +280,9 @@ def test_repeated_keys_of_an_applied_document(tmp_path: Path) -> None:
     async def scenario(api: Server) -> None:
         path = "/api/v1/namespaces/default/configmaps/c?fieldManager=m&fieldValidation="
         body = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\ndata:\n  a: x\n  b: w\n  a: z\n"
-        status, answer = await api.ask("PATCH", f"{path}Strict", body, patch="application/apply-patch+yaml")
+        status, response = await api.ask("PATCH", f"{path}Strict", body, patch="application/apply-patch+yaml")
         assert status == 400
-        assert answer["message"] == (
+        assert response["message"] == (
             "error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n"
             '  line 7: key "a" already set in map'
         )
@@ -339,17 +339,17 @@ def test_custom_object_without_replicas_has_no_scale(tmp_path: Path) -> None:
         widgets, merge = "/apis/example.com/v1/namespaces/default/widgets", "application/merge-patch+json"
         typed = {"apiVersion": "example.com/v1", "kind": "Widget"}
         await api.ok("POST", widgets, {**typed, "metadata": {"name": "a"}, "spec": {}})
-        status, answer = await api.ask("GET", f"{widgets}/a/scale")
-        assert (status, answer["reason"]) == (500, "InternalError")
-        assert answer["message"].endswith('the spec replicas field ".spec.replicas" does not exist')
-        status, answer = await api.ask("PATCH", f"{widgets}/a/scale", {"spec": {}}, patch=merge)
-        assert (status, answer["message"]) == (400, 'the spec replicas field ".spec.replicas" cannot be empty')
+        status, response = await api.ask("GET", f"{widgets}/a/scale")
+        assert (status, response["reason"]) == (500, "InternalError")
+        assert response["message"].endswith('the spec replicas field ".spec.replicas" does not exist')
+        status, response = await api.ask("PATCH", f"{widgets}/a/scale", {"spec": {}}, patch=merge)
+        assert (status, response["message"]) == (400, 'the spec replicas field ".spec.replicas" cannot be empty')
         await api.ok("PATCH", f"{widgets}/a/scale", {"spec": {"replicas": 2}}, patch=merge)
         assert (await api.ok("GET", f"{widgets}/a/scale"))["spec"] == {"replicas": 2}
 
-        status, answer = await api.ask("PATCH", f"{widgets}/a", {"kind": "Other"}, patch=merge)
+        status, response = await api.ask("PATCH", f"{widgets}/a", {"kind": "Other"}, patch=merge)
         assert status == 422
-        assert answer["message"] == 'Other.example.com "a" is invalid: kind: Invalid value: "Other": must be Widget'
+        assert response["message"] == 'Other.example.com "a" is invalid: kind: Invalid value: "Other": must be Widget'
 
         await api.ok("POST", widgets, {**typed, "metadata": {"name": "b"}, "spec": {"replicas": 1, "x": 1}})
         await api.ok("PATCH", f"{widgets}/b/scale", {"spec": {"replicas": 2}}, patch=merge)
@@ -379,17 +379,17 @@ def test_custom_object_update_generation_pruning_and_errors(tmp_path: Path) -> N
             assert patched["metadata"]["generation"] == generation
         kept = await api.ok("PATCH", f"{widgets}/w", {"metadata": {"managedFields": []}}, patch=merge)
         assert kept["metadata"]["managedFields"] == patched["metadata"]["managedFields"]
-        status, answer = await api.ask("PATCH", f"{widgets}/w", {"kind": None}, patch=merge)
-        assert status == 422 and "Object 'Kind' is missing in '{" in answer["message"]
+        status, response = await api.ask("PATCH", f"{widgets}/w", {"kind": None}, patch=merge)
+        assert status == 422 and "Object 'Kind' is missing in '{" in response["message"]
         assert (await api.ask("PATCH", f"{widgets}/w", {"apiVersion": None}, patch=merge))[0] == 500
         another = {"kind": "Other", "metadata": {"uid": "other"}, "status": {"a": 1}}
         assert (await api.ask("PATCH", f"{widgets}/w", another, patch=merge))[0] == 422
         taken = await api.ok("PATCH", f"{widgets}/w/status", another, patch=merge)
         assert (taken["kind"], taken["status"]) == ("Widget", {"a": 1})
         unknown = {"b": 1, "a": 1, "metadata": {"z": 1, "y": 1}}
-        status, answer = await api.ask("PATCH", f"{widgets}/w?fieldValidation=Strict", unknown, patch=merge)
+        status, response = await api.ask("PATCH", f"{widgets}/w?fieldValidation=Strict", unknown, patch=merge)
         told = ", ".join(f'unknown field "{path}"' for path in ("metadata.y", "metadata.z", "a", "b"))
-        assert status == 422 and answer["message"].endswith(f"strict decoding error: {told}")
+        assert status == 422 and response["message"].endswith(f"strict decoding error: {told}")
 
     with_server(tmp_path, scenario)
 
@@ -412,13 +412,13 @@ def test_custom_object_scale_is_validated_with_the_object(tmp_path: Path) -> Non
         await api.ok("POST", "/apis/example.com/v1/widgets", widget)
         path, merge = "/apis/example.com/v1/widgets/w/scale", "application/merge-patch+json"
         assert (await api.ok("PATCH", path, {"spec": {"replicas": 2}}, patch=merge))["spec"] == {"replicas": 2}
-        status, answer = await api.ask("PATCH", path, {"spec": {"replicas": -1}}, patch=merge)
-        assert (status, answer["details"]["kind"]) == (422, "Widget")
-        assert answer["message"].endswith(".spec.replicas: Invalid value: -1: should be a non-negative integer")
-        status, answer = await api.ask("PUT", path, {"kind": "Scale", "apiVersion": "v1", "metadata": {"name": "w"}})
-        assert status == 400 and answer["message"].startswith("no kind is registered for the type v1.Scale in scheme")
-        status, answer = await api.ask("DELETE", path)
-        assert (status, answer["details"]) == (405, {"group": "example.com", "kind": "widgets"})
-        assert answer["message"] == 'delete is not supported on resources of kind "widgets.example.com"'
+        status, response = await api.ask("PATCH", path, {"spec": {"replicas": -1}}, patch=merge)
+        assert (status, response["details"]["kind"]) == (422, "Widget")
+        assert response["message"].endswith(".spec.replicas: Invalid value: -1: should be a non-negative integer")
+        status, response = await api.ask("PUT", path, {"kind": "Scale", "apiVersion": "v1", "metadata": {"name": "w"}})
+        assert status == 400 and response["message"].startswith("no kind is registered for the type v1.Scale in scheme")
+        status, response = await api.ask("DELETE", path)
+        assert (status, response["details"]) == (405, {"group": "example.com", "kind": "widgets"})
+        assert response["message"] == 'delete is not supported on resources of kind "widgets.example.com"'
 
     with_server(tmp_path, scenario)

@@ -137,7 +137,7 @@ def test_repeats_that_wait_together_are_one_write(server):
 
 
 def test_a_burst_is_not_sent_one_by_one(server):
-    """One by one, with half a second for each answer, these would take eight minutes."""
+    """One by one, with half a second for each response, these would take eight minutes."""
 
     async def scenario(recorder, clock):
         create = server.create
@@ -219,12 +219,12 @@ def test_lost_response_does_not_duplicate_an_event(server):
     async def scenario(recorder, clock):
         create = server.create
 
-        async def lose_the_answer(*args, **options):
+        async def lose_the_response(*args, **options):
             await create(*args, **options)
             server.create = create
             raise Disconnected("reset")
 
-        server.create = lose_the_answer
+        server.create = lose_the_response
         recorder.event(POD, "Normal", "Pulled", "x")
         await clock.advance(10)
         recorder.event(POD, "Normal", "Pulled", "x")

@@ -17,7 +17,7 @@ from kajitori.client.interface import Disconnected, PatchType, WatchEventType
 from kajitori.client.kubeconfig import ClusterAccess, Impersonation
 from kajitori.client.transport import TransportSettings
 from kajitori.kit.clock import SystemClock, VirtualClock
-from tests.support.client.scripted_server import Handler, Request, Server, answer, replying
+from tests.support.client.scripted_server import Handler, Request, Server, replying, respond
 
 
 def chunk(data: bytes) -> bytes:
@@ -63,7 +63,7 @@ POD_A = {"metadata": {"name": "a", "namespace": "web", "resourceVersion": "7"}}
 
 
 def test_get_asks_for_the_objects_path():
-    server, got = ask(replying(answer(POD_A)), lambda c: c.get(POD, "a", "web"), token="secret")
+    server, got = ask(replying(respond(POD_A)), lambda c: c.get(POD, "a", "web"), token="secret")
     assert got == POD_A
     request = server.requests[0]
     assert (request.method, request.target) == ("GET", "/api/v1/namespaces/web/pods/a")
@@ -74,19 +74,19 @@ def test_get_asks_for_the_objects_path():
 def test_list_fills_in_kind_and_keeps_the_continue_token():
     listing = {"kind": "PodList", "metadata": {"resourceVersion": "9", "continue": "next"}, "items": [POD_A]}
     call = lambda c: c.list(POD, label_selector="app=web,tier!=db", limit=1)  # noqa: E731
-    server, page = ask(replying(answer(listing)), call)
+    server, page = ask(replying(respond(listing)), call)
     assert page.items[0]["kind"] == "Pod" and page.items[0]["apiVersion"] == "v1"
     assert (page.resource_version, page.continue_token) == ("9", "next")
     assert server.requests[0].target == "/api/v1/pods?labelSelector=app%3Dweb%2Ctier%21%3Ddb&limit=1"
 
 
 def test_an_empty_list_may_leave_items_null():
-    _, page = ask(replying(answer({"metadata": {"resourceVersion": "3"}, "items": None})), lambda c: c.list(NODE))
+    _, page = ask(replying(respond({"metadata": {"resourceVersion": "3"}, "items": None})), lambda c: c.list(NODE))
     assert page.items == []
 
 
 def test_create_goes_to_the_objects_own_namespace():
-    server, _ = ask(replying(answer(POD_A, "201 Created")), lambda c: c.create(POD, POD_A))
+    server, _ = ask(replying(respond(POD_A, "201 Created")), lambda c: c.create(POD, POD_A))
     assert server.requests[0].target == "/api/v1/namespaces/web/pods"
     assert orjson.loads(server.requests[0].body) == POD_A
 
@@ -94,12 +94,12 @@ def test_create_goes_to_the_objects_own_namespace():
 def test_create_of_a_subresource_names_its_parent():
     binding = {"metadata": {"name": "a"}, "target": {"name": "node-1"}}
     call = lambda c: c.create(POD, binding, "web", name="a", subresource="binding")  # noqa: E731
-    server, _ = ask(replying(answer({}, "201 Created")), call)
+    server, _ = ask(replying(respond({}, "201 Created")), call)
     assert server.requests[0].target == "/api/v1/namespaces/web/pods/a/binding"
 
 
 def test_update_of_a_status_is_a_put():
-    server, _ = ask(replying(answer(POD_A)), lambda c: c.update(POD, POD_A, subresource="status"))
+    server, _ = ask(replying(respond(POD_A)), lambda c: c.update(POD, POD_A, subresource="status"))
     assert (server.requests[0].method, server.requests[0].target) == ("PUT", "/api/v1/namespaces/web/pods/a/status")
 
 
@@ -107,7 +107,7 @@ def test_apply_sends_field_manager_and_force():
     call = lambda c: c.patch(  # noqa: E731
         DEPLOYMENT, "web", {"spec": {}}, "web", patch_type=PatchType.APPLY, field_manager="tests", force=True
     )
-    server, _ = ask(replying(answer({})), call)
+    server, _ = ask(replying(respond({})), call)
     request = server.requests[0]
     assert request.target == "/apis/apps/v1/namespaces/web/deployments/web?fieldManager=tests&force=true"
     assert request.headers["content-type"] == "application/apply-patch+yaml"
@@ -115,7 +115,7 @@ def test_apply_sends_field_manager_and_force():
 
 def test_delete_sends_its_options_as_a_body():
     call = lambda c: c.delete(POD, "a", "web", grace_period_s=0, propagation="Background", uid="u")  # noqa: E731
-    server, _ = ask(replying(answer({"kind": "Status"})), call)
+    server, _ = ask(replying(respond({"kind": "Status"})), call)
     assert orjson.loads(server.requests[0].body) == {
         "kind": "DeleteOptions",
         "apiVersion": "v1",
@@ -128,7 +128,7 @@ def test_delete_sends_its_options_as_a_body():
 def test_a_status_becomes_its_exception():
     rejection = Conflict.modified("apps", "deployments", "web")
     with pytest.raises(Conflict, match="has been modified"):
-        ask(replying(answer(rejection.status(), "409 Conflict")), lambda c: c.update(DEPLOYMENT, POD_A))
+        ask(replying(respond(rejection.status(), "409 Conflict")), lambda c: c.update(DEPLOYMENT, POD_A))
 
 
 def test_non_status_error_includes_the_body():
@@ -161,7 +161,7 @@ def test_requests_in_a_row_share_a_connection():
         await client.get(POD, "a", "web")
         await client.get(POD, "a", "web")
 
-    server, _ = ask(replying(answer(POD_A)), twice)
+    server, _ = ask(replying(respond(POD_A)), twice)
     assert server.connections == 1
 
 
@@ -171,7 +171,7 @@ def test_connections_are_bounded():
 
         async def handle(request, writer):
             await gate.wait()
-            writer.write(answer(POD_A))
+            writer.write(respond(POD_A))
 
         async with serving(handler=handle, settings=TransportSettings(connections=2)) as (server, client):
             calls = [asyncio.ensure_future(client.get(POD, "a", "web")) for _ in range(6)]
@@ -185,7 +185,7 @@ def test_connections_are_bounded():
 
 def test_dead_keep_alive_connection_is_replaced_for_a_read():
     async def main():
-        async with serving(replying(answer(POD_A))) as (server, client):
+        async with serving(replying(respond(POD_A))) as (server, client):
             await client.get(POD, "a", "web")
             server.writers[0].transport.abort()
             assert await client.get(POD, "a", "web") == POD_A
@@ -302,7 +302,7 @@ def test_requests_and_watches_use_the_kubeconfigs_impersonation():
     who = Impersonation("jané", "7", ("dev", "a, b"), (("example.com/scope", ("x",)),))
 
     async def handle(request, writer):
-        writer.write(STREAM + b"0\r\n\r\n" if "watch" in request.target else answer(POD_A))
+        writer.write(STREAM + b"0\r\n\r\n" if "watch" in request.target else respond(POD_A))
 
     async def call(client):
         await client.get(POD, "a", "web")
@@ -325,7 +325,7 @@ def test_a_token_file_is_read_again_as_it_rotates(tmp_path: Path):
         file = tmp_path / "token"
         file.write_text("one\n")
         clock = VirtualClock()
-        async with serving(replying(answer(POD_A)), clock=clock, token_file=str(file)) as (server, client):
+        async with serving(replying(respond(POD_A)), clock=clock, token_file=str(file)) as (server, client):
             await client.get(POD, "a", "web")
             file.write_text("two\n")
             await client.get(POD, "a", "web")
@@ -342,7 +342,7 @@ def tls_call(ca, tmp_path: Path, **access):
 
         async def handle(request, writer):
             seen.append(writer.get_extra_info("peercert"))
-            writer.write(answer(POD_A))
+            writer.write(respond(POD_A))
 
         certificate, key = ca.issue("server", ("127.0.0.1",))
         (tmp_path / "server.pem").write_bytes(certificate + key)

@@ -8,13 +8,13 @@ from kajitori.api.kinds.core import POD
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import SystemClock
-from tests.support.client.scripted_server import Server, answer, replying
+from tests.support.client.scripted_server import Server, replying, respond
 
 
 @pytest.mark.parametrize("listens", [True, False])
 def test_the_port_is_used_while_nobody_listens_on_the_socket(tmp_path, listens):
     async def main():
-        by_port, by_socket = (Server(replying(answer({"kind": "Pod", "from": name}))) for name in ("port", "socket"))
+        by_port, by_socket = (Server(replying(respond({"kind": "Pod", "from": name}))) for name in ("port", "socket"))
         listening = [await asyncio.start_server(by_port.serve, "127.0.0.1", 0)]
         if listens:
             listening.append(await asyncio.start_unix_server(by_socket.serve, tmp_path / "api.sock"))

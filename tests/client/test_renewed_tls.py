@@ -13,7 +13,7 @@ from kajitori.client.renewed_tls import CHECK_INTERVAL_S
 from kajitori.kit.clock import VirtualClock
 
 POD_A = orjson.dumps({"metadata": {"name": "a", "namespace": "web"}})
-ANSWER = f"HTTP/1.1 200 OK\r\nContent-Length: {len(POD_A)}\r\n\r\n".encode() + POD_A
+RESPONSE = f"HTTP/1.1 200 OK\r\nContent-Length: {len(POD_A)}\r\n\r\n".encode() + POD_A
 
 
 class Server:
@@ -26,7 +26,7 @@ class Server:
         try:
             while await reader.readuntil(b"\r\n\r\n"):
                 self.callers.append(writer.get_extra_info("peercert")["subject"][0][0][1])
-                writer.write(ANSWER)
+                writer.write(RESPONSE)
         except asyncio.IncompleteReadError:
             pass
         finally:

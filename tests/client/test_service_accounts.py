@@ -9,7 +9,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.times import timestamp
 from kajitori.client.service_accounts import ACTING, AccountTokens, ActingWire
-from kajitori.client.wire import Answer
+from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import VirtualClock
 
 
@@ -43,10 +43,10 @@ class Wire:
         self.seen: list[str] = []
         self.revoked: set[str] = set()
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         token = headers.get("Authorization", "").removeprefix("Bearer ")
         self.seen.append(token)
-        return Answer(401 if token in self.revoked else 200, {}, b"")
+        return WireResponse(401 if token in self.revoked else 200, {}, b"")
 
     def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
         raise NotImplementedError

@@ -31,8 +31,8 @@ def test_a_malformed_head_is_rejected(served, name):
 
 def test_a_code_signs_in_once(api, served):
     code = served.sign_in_url().partition("#code=")[2]
-    answers = [api.post("/sign-in", {"code": each}, Authorization=None) for each in ("", code[:-1], "é", code, code)]
-    assert [status for status, _ in answers] == [401, 401, 401, 200, 401]
+    responses = [api.post("/sign-in", {"code": each}, Authorization=None) for each in ("", code[:-1], "é", code, code)]
+    assert [status for status, _ in responses] == [401, 401, 401, 200, 401]
 
 
 @pytest.mark.parametrize("path", ["/call/kinds", "/call/about", "/kubectl"])

@@ -1,4 +1,4 @@
-"""Questions to API servers over TLS, on the loopback: what each kind of answer, and none, means."""
+"""Questions to API servers over TLS, on the loopback: what each kind of response, and none, means."""
 
 import asyncio
 import socket
@@ -15,7 +15,7 @@ import pytest
 
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.datadir.known_servers import ANSWER_S, KnownServers, read_servers, write_servers
+from kajitori.datadir.known_servers import RESPONSE_S, KnownServers, read_servers, write_servers
 from kajitori.kit.clock import SystemClock, VirtualClock
 
 A, B = "192.0.2.1:6443", "192.0.2.2:6443"
@@ -30,8 +30,8 @@ async def serving(folder: Path, reply: Callable[[str], bytes]):
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while line := await reader.readline():
-            if line.startswith(b"GET") and (answer := reply(line.decode().split()[1])):
-                writer.write(answer)
+            if line.startswith(b"GET") and (response := reply(line.decode().split()[1])):
+                writer.write(response)
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=tls)
     address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
@@ -39,7 +39,7 @@ async def serving(folder: Path, reply: Callable[[str], bytes]):
     server.close()
 
 
-def answer(status: int, document: object = None) -> bytes:
+def respond(status: int, document: object = None) -> bytes:
     body = orjson.dumps(document)
     return f"HTTP/1.1 {status} X\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
 
@@ -47,7 +47,7 @@ def answer(status: int, document: object = None) -> bytes:
 @pytest.mark.parametrize(("status", "ready"), [(200, True), (403, True), (500, False), (503, False)])
 def test_only_a_servers_own_errors_make_it_unready(tmp_path: Path, status: int, ready: bool) -> None:
     async def scenario() -> None:
-        async with serving(tmp_path, lambda _: answer(status)) as (server, access):
+        async with serving(tmp_path, lambda _: respond(status)) as (server, access):
             assert await KnownServers(access, SystemClock()).is_ready(server) is ready
 
     asyncio.run(scenario())
@@ -75,7 +75,7 @@ def test_health_check_timeout_adapts_to_slow_responses(tmp_path: Path) -> None:
         replies: list[asyncio.Future[bytes]] = []
 
         class Slow(KnownServers):
-            """Each answer comes when the test says so."""
+            """Each response comes when the test says so."""
 
             def _client(self, server: str) -> Any:
                 return self
@@ -86,19 +86,19 @@ def test_health_check_timeout_adapts_to_slow_responses(tmp_path: Path) -> None:
 
         servers = Slow(ClusterAccess(server=""), clock)
 
-        async def answered_after(seconds: float) -> bool:
+        async def responded_after(seconds: float) -> bool:
             asking = asyncio.ensure_future(servers.is_ready(A))
             await clock.advance(seconds)
             if not replies[-1].done():
                 replies[-1].set_result(b"")
             return await asking
 
-        assert not await answered_after(ANSWER_S + 0.1)
-        assert await answered_after(ANSWER_S - 0.1)
-        assert await answered_after(3 * ANSWER_S)
+        assert not await responded_after(RESPONSE_S + 0.1)
+        assert await responded_after(RESPONSE_S - 0.1)
+        assert await responded_after(3 * RESPONSE_S)
         for _ in range(60):
-            assert await answered_after(0.01)
-        assert not await answered_after(ANSWER_S + 0.1)
+            assert await responded_after(0.01)
+        assert not await responded_after(RESPONSE_S + 0.1)
 
     asyncio.run(scenario())
 
@@ -115,7 +115,7 @@ def test_servers_are_listed_whatever_their_clocks_say(tmp_path: Path) -> None:
     ]
 
     async def scenario() -> None:
-        async with serving(tmp_path, lambda _: answer(200, {"items": leases})) as (server, access):
+        async with serving(tmp_path, lambda _: respond(200, {"items": leases})) as (server, access):
             assert await KnownServers(access, SystemClock()).listed(server) == [A, B]
 
     asyncio.run(scenario())
@@ -133,7 +133,7 @@ def test_the_file_of_servers_may_be_missing_or_broken(tmp_path: Path) -> None:
 
 def test_a_frozen_local_server_does_not_make_the_others_unready(tmp_path: Path) -> None:
     async def main() -> None:
-        async with serving(tmp_path, lambda path: answer(200)) as (address, access):
+        async with serving(tmp_path, lambda path: respond(200)) as (address, access):
             own = pki.issue_client(pki_files.ensure(tmp_path, ("127.0.0.1",), time.time()).ca, "a", (), time.time())
             beside = replace(
                 access, client_certificate=own.certificate, client_key=own.key, socket=frozen.getsockname()

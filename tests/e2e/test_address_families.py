@@ -74,7 +74,7 @@ exec 3<>/tmp/request-$$
 printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3
 exec nc -w 5 "$0" "$1" <&3
 """
-"""The pipe stays open, and so does the connection until the answer has come: `nc` closes its side at the end of its
+"""The pipe stays open, and so does the connection until the response has come: `nc` closes its side at the end of its
 input, and a proxy takes a client that does so for gone."""
 
 
@@ -101,8 +101,8 @@ def test_service_and_pod_are_reachable_at_each_address(first: tuple[Machine, str
     clients = [name for pod in found(machine, "pods")["items"] if (name := pod["metadata"]["name"]) != "web"]
     assert len(clients) == 1 + len(FAMILIES[ranges])
     for client, way in product(clients, ways):
-        answers = partial(page, machine, *way, pod=client)
-        eventually(lambda answers=answers: "hello" in answers(), f"an answer from {way} for {client}", 20)
+        responds = partial(page, machine, *way, pod=client)
+        eventually(lambda responds=responds: "hello" in responds(), f"an answer from {way} for {client}", 20)
 
 
 def test_an_ingress_answers_in_each_family(first: tuple[Machine, str]) -> None:
@@ -125,7 +125,7 @@ def test_network_policy_cannot_be_bypassed_through_any_address(first: tuple[Mach
     addresses = [f"{own}%eth0", *(entry["ip"] for entry in found(machine, "pod", "web")["status"]["podIPs"])]
 
     def reached() -> list[str]:
-        """An address without an answer takes five seconds, so all are asked at the same time."""
+        """An address without a response takes five seconds, so all are asked at the same time."""
         with ThreadPoolExecutor() as pool:
             pages = pool.map(lambda address: page(machine, address, 8080, "neighbour"), addresses)
             return [address for address, text in zip(addresses, pages, strict=True) if "hello" in text]

@@ -1,4 +1,4 @@
-"""Streams to containers, by kubectl and by a bare WebSocket client, and the answers of logs."""
+"""Streams to containers, by kubectl and by a bare WebSocket client, and the responses of logs."""
 
 import os
 import pty
@@ -146,8 +146,8 @@ class WebSocket:
         head += f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {b64encode(os.urandom(16)).decode()}\r\n"
         self._socket.sendall(f"{head}Sec-WebSocket-Protocol: {protocol}\r\n\r\n".encode())
         self._file = self._socket.makefile("rb")
-        answer = iter(self._file.readline, b"\r\n")
-        self.head = b"".join(answer).decode().lower()
+        response = iter(self._file.readline, b"\r\n")
+        self.head = b"".join(response).decode().lower()
 
     def send(self, channel: int, data: bytes) -> None:
         data = bytes([channel]) + data

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.harness.cluster import ANSWER_S, Cluster, eventually
+from tools.harness.cluster import RESPONSE_S, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -121,8 +121,8 @@ def test_port_forward(notes: Cluster, web_pod: str) -> None:
         assert forward.stdout is not None
         port = forward.stdout.readline().split("127.0.0.1:")[1].split()[0]
         for _ in range(3):
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/whoami", timeout=ANSWER_S) as answer:
-                assert answer.read().decode() == web_pod
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/whoami", timeout=RESPONSE_S) as response:
+                assert response.read().decode() == web_pod
     finally:
         forward.kill()
         forward.wait()
@@ -162,8 +162,8 @@ def test_a_pod_reaches_the_api_and_the_dns(notes: Cluster, web_pod: str) -> None
         "require('dns').lookup('database.notes.svc.cluster.local', (e, a) => {"
         " require('dns').lookup('kubernetes.default', (f, b) => console.log(a, b)) })"
     )
-    answer = notes.kubectl("exec", "-n", "notes", web_pod, "--", "node", "-e", script).split()
-    assert answer == [notes.pods("app=database")["database-0"]["status"]["podIP"], "10.96.0.1"]
+    response = notes.kubectl("exec", "-n", "notes", web_pod, "--", "node", "-e", script).split()
+    assert response == [notes.pods("app=database")["database-0"]["status"]["podIP"], "10.96.0.1"]
 
 
 def test_a_pod_that_fits_nowhere_says_why(notes: Cluster) -> None:

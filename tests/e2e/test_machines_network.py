@@ -49,11 +49,11 @@ def test_services_policies_and_dns_work_on_every_machine(web: Web) -> None:
     far = web.service("far", {"on": "b1"})
     for pod, address in web.pods.items():
         eventually(lambda pod=pod: web.ask(pod, f"{far}:80")[f"{far}:80"], f"the Service for {pod}", 20)
-        answers = web.ask(pod, f"{everyone}:80", f"{near}:80", f"{far}:80", times=20)
-        assert {answer.split()[0] for answer in answers[f"{everyone}:80"]} == set(web.pods), "every endpoint"
-        assert {answer.split()[0] for answer in answers[f"{near}:80"]} == {pod}, "only the node's own endpoint"
+        responses = web.ask(pod, f"{everyone}:80", f"{near}:80", f"{far}:80", times=20)
+        assert {response.split()[0] for response in responses[f"{everyone}:80"]} == set(web.pods), "every endpoint"
+        assert {response.split()[0] for response in responses[f"{near}:80"]} == {pod}, "only the node's own endpoint"
         if pod != "on-b1":
-            assert answers[f"{far}:80"] == {f"on-b1 {address}"}, "the pod's address is kept"
+            assert responses[f"{far}:80"] == {f"on-b1 {address}"}, "the pod's address is kept"
         assert far in web.run_in(pod, "nslookup far.default.svc.cluster.local"), f"names on {pod}"
 
 
@@ -71,9 +71,9 @@ def test_node_ports_answer_on_every_machine(web: Web) -> None:
         assert [curl(client, f"{ip}:30080").split()[:1] for ip in (a1, a2, b1)] == [["on-b1"]] * 3
     assert curl(outside, f"{a2}:30081") == "on-a2 192.168.10.1", "the policy Local keeps the client's address"
     assert curl(outside, f"{a1}:30081", limit_s=2) == "", "a machine without an endpoint does not answer"
-    answers = web.ask("on-b1", f"{a1}:30080", f"{a2}:30080", f"{b1}:30080", f"{a2}:30081")
-    assert answers.pop(f"{a2}:30081") == {f"on-a2 {b1}"}, "a pod of another node comes as its machine"
-    assert all(len(found) == 1 for found in answers.values())
+    responses = web.ask("on-b1", f"{a1}:30080", f"{a2}:30080", f"{b1}:30080", f"{a2}:30081")
+    assert responses.pop(f"{a2}:30081") == {f"on-a2 {b1}"}, "a pod of another node comes as its machine"
+    assert all(len(found) == 1 for found in responses.values())
 
 
 def test_a_gateway_answers_on_every_machine(web: Web) -> None:

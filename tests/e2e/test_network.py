@@ -133,13 +133,13 @@ class World:
 
     @staticmethod
     def ask(target: str, netns: str = "", patience_s: int = 30) -> str:
-        """The answer of the server behind a target, requested from a namespace; after a failure, curl's exit code."""
+        """The response of the server behind a target, requested from a namespace; after a failure, curl's exit code."""
         where = ["nsenter", f"--net=/run/netns/{netns}"] if netns else []
         asking = ["curl", "-s", "-m", str(patience_s), f"http://{target}/"]
         done = subprocess.run([*where, *asking], capture_output=True, text=True)
         return done.stdout or f"curl {done.returncode}"
 
-    async def answers(self, target: str, netns: str = "", times: int = 12) -> set[str]:
+    async def responds(self, target: str, netns: str = "", times: int = 12) -> set[str]:
         found = set()
         for _ in range(times):
             found.add((await asyncio.to_thread(self.ask, target, netns)).split(" ")[0])
@@ -218,14 +218,14 @@ async def check_reach(w: World) -> None:
     sh("ip netns exec kajitori-node-2 nft -f -", stdin=w.rules("node-2"))
     await eventually(lambda: "10.96.0.22" in services(), "rules of three Services")
     everyone = {"a", "b", "c"}
-    assert await w.answers("10.96.0.20", "pod-a", 30) == everyone, "from a pod, itself among the endpoints"
-    assert await w.answers("10.96.0.20", "pod-c", 30) == everyone, "from a pod of the other node"
-    assert await w.answers("10.96.0.20", times=30) == everyone, "from the host"
-    assert await w.answers("10.96.0.20", "kajitori-node-2", 30) == everyone, "from the other node"
-    assert await w.answers("10.96.0.21", "pod-a", 3) == {"a"}, "a pod reaches itself through its Service"
-    assert await w.answers("127.0.0.1:30080", times=30) == everyone, "node port on loopback"
-    assert await w.answers("10.89.0.1:30080", "kajitori-node-2", 30) == everyone, "node port from another node"
-    assert await w.answers("10.89.0.2:30080", times=30) == everyone, "node port of the other node"
+    assert await w.responds("10.96.0.20", "pod-a", 30) == everyone, "from a pod, itself among the endpoints"
+    assert await w.responds("10.96.0.20", "pod-c", 30) == everyone, "from a pod of the other node"
+    assert await w.responds("10.96.0.20", times=30) == everyone, "from the host"
+    assert await w.responds("10.96.0.20", "kajitori-node-2", 30) == everyone, "from the other node"
+    assert await w.responds("10.96.0.21", "pod-a", 3) == {"a"}, "a pod reaches itself through its Service"
+    assert await w.responds("127.0.0.1:30080", times=30) == everyone, "node port on loopback"
+    assert await w.responds("10.89.0.1:30080", "kajitori-node-2", 30) == everyone, "node port from another node"
+    assert await w.responds("10.89.0.2:30080", times=30) == everyone, "node port of the other node"
     client = w.ask("10.96.0.21", "pod-b").split(" ")[1]
     assert client == w.pods["b"], "a pod's address is kept inside the cluster"
     for netns in ("", "pod-b", "kajitori-node-2"):
@@ -242,12 +242,12 @@ async def check_policies(w: World) -> None:
     )
     w.add_service("external", "10.96.0.33", "b", externalIPs=["203.0.113.9"])
     await eventually(lambda: "203.0.113.9 . tcp . 80 : goto ext-" in services(), "rules of the policies")
-    assert len(await w.answers("10.96.0.30", "pod-b", 10)) == 1, "a client stays with its endpoint"
-    assert await w.answers("10.96.0.31", "pod-b", 10) == {"a"}, "only this node's endpoint"
+    assert len(await w.responds("10.96.0.30", "pod-b", 10)) == 1, "a client stays with its endpoint"
+    assert await w.responds("10.96.0.31", "pod-b", 10) == {"a"}, "only this node's endpoint"
     assert await asyncio.to_thread(w.ask, "10.89.0.1:30081", "kajitori-node-2") == "b 10.89.0.2", "address kept"
-    assert await w.answers("203.0.113.9", "pod-a", 2) == {"b"}, "external address"
+    assert await w.responds("203.0.113.9", "pod-a", 2) == {"b"}, "external address"
     sh("ip netns exec kajitori-node-2 nft -f -", stdin=w.rules("node-2"))
-    assert await w.answers("10.89.0.2:30081", "pod-a", 6) == {"c"}, "from another node's pod, only where it asked"
+    assert await w.responds("10.89.0.2:30081", "pod-a", 6) == {"c"}, "from another node's pod, only where it asked"
 
 
 async def check_host_asks_itself(w: World) -> None:
@@ -273,7 +273,7 @@ async def check_one_that_the_kernel_rejects(w: World, monkeypatch: pytest.Monkey
     w.add_service("strange", "10.96.0.50", "a")
     w.add_service("after", "10.96.0.51", "a")
     await eventually(lambda: "10.96.0.51 . 80 . 0" in services(), "the Service after a refused one")
-    assert await w.answers("10.96.0.51", "pod-b", 2) == {"a"}
+    assert await w.responds("10.96.0.51", "pod-b", 2) == {"a"}
 
 
 async def check_udp(w: World) -> None:
@@ -287,14 +287,14 @@ async def check_udp(w: World) -> None:
         client.settimeout(0.5)
         w.set_endpoints("dns", "b", protocol="UDP")
 
-        def answers_b() -> bool:
+        def responses_b() -> bool:
             try:
                 client.send(b"who")
                 return client.recv(100) == b"b"
             except OSError:
                 return False
 
-        await eventually(answers_b, "one client's flow moves to the endpoint that is left")
+        await eventually(responses_b, "one client's flow moves to the endpoint that is left")
 
 
 async def check_silence_of_a_dead_name_server() -> None:
@@ -332,7 +332,7 @@ async def check_host_port(w: World) -> None:
         ("10.89.0.1", "kajitori-node-2"),
         ("10.89.0.1", "pod-b"),
     ):
-        assert await w.answers(f"{target}:18080", netns, 2) == {"b"}, (
+        assert await w.responds(f"{target}:18080", netns, 2) == {"b"}, (
             f"host port of {target} from {netns or 'the host'}"
         )
     sh(f"{CNI_BIN}/portmap", stdin=json.dumps(portmap), CNI_COMMAND="DEL", **environment)
@@ -356,29 +356,29 @@ async def check_what_others_undo(w: World) -> None:
     await eventually(lambda: "masquerade fully-random" in sh("nft list ruleset"), "masquerading")
     await eventually(lambda: sh("iptables -S").count("--comment kajitori") == 7, "a way through the firewall")
     await eventually(lambda: "10.244.1.0/24 via 10.89.0.2" in sh("ip route"), "the route to the other node's pods")
-    assert await w.answers("10.96.0.21", "pod-b", 2) == {"a"}
-    assert await w.answers(f"{w.pods['c']}:8080", "pod-a", 2) == {"c"}
+    assert await w.responds("10.96.0.21", "pod-b", 2) == {"a"}
+    assert await w.responds(f"{w.pods['c']}:8080", "pod-a", 2) == {"c"}
     sh("iptables -P INPUT ACCEPT && iptables -P FORWARD ACCEPT")
     sh("nft -f -", stdin=FURTHER_CHAIN)
     await eventually(lambda: "kajitori" in sh("nft list chain inet others forward"), "a way past a chain that drops")
-    assert await w.answers("10.96.0.21", "pod-b", 2) == {"a"}
+    assert await w.responds("10.96.0.21", "pod-b", 2) == {"a"}
     sh("nft delete table inet others")
 
 
 async def check_restart(w: World, tasks: list[asyncio.Task[None]], clock: SystemClock) -> list[asyncio.Task[None]]:
     """A new process takes over the existing rules: clients keep their servers, and wrong rules are repaired."""
-    before = await w.answers("10.96.0.30", "pod-b", 3)
+    before = await w.responds("10.96.0.30", "pod-b", 3)
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
-    assert await w.answers("10.96.0.21", "pod-b", 2) == {"a"}, "traffic flows without the agent"
+    assert await w.responds("10.96.0.21", "pod-b", 2) == {"a"}, "traffic flows without the agent"
     w.set_endpoints("self", "b")
     cache = Cache(w.api, clock)  # type: ignore[arg-type]
     proxy = Proxy(ProxyConfig(RuleConfig(NodeView("node-1"))), cache, clock)
     tasks = [asyncio.create_task(part.run()) for part in (cache, proxy)]
     await asyncio.wait_for(proxy.synced.wait(), LIMIT_S)
-    assert await w.answers("10.96.0.21", "pod-a", 3) == {"b"}
-    assert await w.answers("10.96.0.30", "pod-b", 6) == before
+    assert await w.responds("10.96.0.21", "pod-a", 3) == {"b"}
+    assert await w.responds("10.96.0.30", "pod-b", 6) == before
     return tasks
 
 

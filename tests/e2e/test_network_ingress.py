@@ -19,7 +19,7 @@ from kajitori.network.ingress.controller import IngressConfig
 from tests.support.cluster.fixed_api import FixedApi, eventually, sh
 from tests.support.cluster.ingress_controller import cancel, start_controller, until_ready
 from tests.support.cluster.one_node import in_own_namespaces
-from tools.harness.cluster import ANSWER_S, LIMIT_S
+from tools.harness.cluster import LIMIT_S, RESPONSE_S
 from tools.harness.cluster import eventually as until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
@@ -128,7 +128,8 @@ class Backends:
 
 
 class Load:
-    """Clients with their own connections that send requests without pause; every answer other than 200 is recorded."""
+    """Clients with their own connections that send requests without pause; every response other than 200 is
+    recorded."""
 
     def __init__(self, *methods: str) -> None:
         self.methods = methods
@@ -142,7 +143,7 @@ class Load:
         while not self._stopping:
             try:
                 writer.write(request)
-                head = (await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), ANSWER_S)).decode()
+                head = (await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), RESPONSE_S)).decode()
                 length = int(
                     next(x.split(":")[1] for x in head.lower().split("\r\n") if x.startswith("content-length"))
                 )
@@ -209,7 +210,7 @@ def test_ingress_serves_through_every_change_without_losing_a_request(
 
 def fetch(url: str, *options: str) -> str:
     to_here = ["--connect-to", "::127.0.0.1:"]
-    asking = ["curl", "-sk", "-m", str(ANSWER_S), *to_here, *options, url]
+    asking = ["curl", "-sk", "-m", str(RESPONSE_S), *to_here, *options, url]
     return subprocess.run(asking, capture_output=True, text=True).stdout
 
 

@@ -16,7 +16,7 @@ from kajitori.network.ingress.controller import IngressConfig
 from tests.support.cluster.fixed_api import FixedApi, eventually
 from tests.support.cluster.ingress_controller import cancel, start_controller, until_ready
 from tests.support.cluster.one_node import in_own_namespaces
-from tools.harness.cluster import ANSWER_S, LIMIT_S, Wait
+from tools.harness.cluster import LIMIT_S, RESPONSE_S, Wait
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -37,12 +37,12 @@ class Datagrams(asyncio.DatagramProtocol):
 async def serve(name: bytes, address: str) -> None:
     """Answers each line over TCP, and each datagram, with the server's name in front."""
 
-    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while line := await reader.readline():
             writer.write(name + b":" + line)
         writer.close()
 
-    await asyncio.start_server(answer, address, 15432)
+    await asyncio.start_server(respond, address, 15432)
     await asyncio.get_running_loop().create_datagram_endpoint(lambda: Datagrams(name), (address, 15353))
 
 
@@ -58,19 +58,19 @@ def open_ports(api: FixedApi, protocol: str, ports: dict[str, str]) -> None:
 
 
 async def ask(port: int, lines: bytes) -> bytes:
-    """The answers to these lines on a new connection; b"" when nobody answers."""
+    """The responses to these lines on a new connection; b"" when nobody answers."""
     try:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(lines)
-        first = await asyncio.wait_for(reader.readline(), ANSWER_S)
+        first = await asyncio.wait_for(reader.readline(), RESPONSE_S)
         writer.write_eof()
-        return first + await asyncio.wait_for(reader.read(), ANSWER_S)
+        return first + await asyncio.wait_for(reader.read(), RESPONSE_S)
     except (OSError, TimeoutError):
         return b""
 
 
 async def send(port: int, data: bytes) -> bytes:
-    """The answer to a datagram from a new port; b"" when there is none."""
+    """The response to a datagram from a new port; b"" when there is none."""
     loop = asyncio.get_running_loop()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
         client.setblocking(False)
@@ -82,10 +82,10 @@ async def send(port: int, data: bytes) -> bytes:
             return b""
 
 
-async def until(asked: Callable[[int, bytes], Awaitable[bytes]], port: int, data: bytes, answer: bytes) -> None:
-    """Ask again until this is the answer."""
-    wait = Wait(f"the answer {answer!r} at port {port}", 10)
-    while (found := await asked(port, data)) != answer:
+async def until(asked: Callable[[int, bytes], Awaitable[bytes]], port: int, data: bytes, response: bytes) -> None:
+    """Ask again until this is the response."""
+    wait = Wait(f"the answer {response!r} at port {port}", 10)
+    while (found := await asked(port, data)) != response:
         wait.go_on(found)
         await asyncio.sleep(0.1)
     wait.done()

@@ -27,7 +27,7 @@ def settle(notes: Cluster, replicas: int = 3) -> None:
         return len(pods) == replicas and all(map(serves, pods))
 
     eventually(ready, f"{replicas} ready web pods", 120)
-    eventually(lambda: set(notes.answering()) == set(notes.ready_pods(WEB)), "answers from exactly these", 30)
+    eventually(lambda: set(notes.responding()) == set(notes.ready_pods(WEB)), "answers from exactly these", 30)
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -63,9 +63,9 @@ def test_the_page_shows_a_row_and_every_replica_serves(notes: Cluster) -> None:
         status, page = notes.fetch("/", tls=tls)
         assert status == 200
         assert "land ahoy" in page
-    answers = notes.answering(60)
-    assert set(answers) == set(notes.ready_pods(WEB))
-    assert min(answers.values()) >= 5
+    responses = notes.responding(60)
+    assert set(responses) == set(notes.ready_pods(WEB))
+    assert min(responses.values()) >= 5
     assert notes.get("ingress", "notes", "-n", "notes")["status"]["loadBalancer"]["ingress"][0]["ip"]
 
 
@@ -114,14 +114,14 @@ def test_scaling_up_and_down(notes: Cluster) -> None:
 def test_a_rolling_update_loses_no_request(notes: Cluster) -> None:
     before = set(notes.ready_pods(WEB))
     with Load(notes) as load:
-        eventually(lambda: sum(load.answers.values()) > 50, "load", 30)
+        eventually(lambda: sum(load.responses.values()) > 50, "load", 30)
         notes.kubectl("set", "env", "-n", "notes", "deployment/web", f"ROUND={os.getpid()}")
         notes.kubectl("rollout", "status", "-n", "notes", "deployment/web", TIMEOUT)
         settle(notes)
     assert load.failures == []
     after = set(notes.ready_pods(WEB))
     assert not before & after
-    assert set(load.answers) >= before | after
+    assert set(load.responses) >= before | after
 
 
 def test_a_bad_image_stops_the_rollout_and_undo_heals_it(notes: Cluster) -> None:
@@ -160,7 +160,7 @@ def test_a_killed_part_comes_back_while_traffic_flows(notes: Cluster, part: str)
     pods = {name: restarts(pod) for name, pod in notes.ready_pods(WEB).items()}
     objects = everything(notes)
     with Load(notes) as load:
-        eventually(lambda: sum(load.answers.values()) > 50, "load", 30)
+        eventually(lambda: sum(load.responses.values()) > 50, "load", 30)
         pid = containerd_pid(notes) if part == "containerd" else notes.part_pid(part)
         os.kill(pid, signal.SIGKILL)
         eventually(lambda: notes.status()["healthy"], "a healthy cluster", 60)

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.support.cluster.own_namespace import Space, container, http_server, namespace, obj, pod, template
-from tools.harness.cluster import ANSWER_S, TIMEOUT, Cluster, eventually
+from tools.harness.cluster import RESPONSE_S, TIMEOUT, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -50,17 +50,17 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
 
 
 def fetch(host: str, port: int = 80, path: str = "/", name: str = "") -> tuple[int, str]:
-    connection = http.client.HTTPConnection(host, port, timeout=ANSWER_S)
+    connection = http.client.HTTPConnection(host, port, timeout=RESPONSE_S)
     try:
         connection.request("GET", path, headers={"Host": name or host})
-        answer = connection.getresponse()
-        return answer.status, answer.read().decode()
+        response = connection.getresponse()
+        return response.status, response.read().decode()
     finally:
         connection.close()
 
 
 def asks(space: Space, url: str, times: int = 1) -> list[str]:
-    """The answers that the client pod gets, each on a new connection."""
+    """The responses that the client pod gets, each on a new connection."""
     code = (
         f"(async () => {{ for (let i = 0; i < {times}; i++) console.log(await (await fetch('{url}',"
         " {headers: {connection: 'close'}})).text()) })().catch(e => { console.error(e.cause || e); process.exit(1) })"
@@ -70,8 +70,8 @@ def asks(space: Space, url: str, times: int = 1) -> list[str]:
 
 def resolves(space: Space, name: str) -> list[str]:
     code = f"require('dns').lookup('{name}', {{all: true}}, (e, a) => console.log(e ? e.code : JSON.stringify(a)))"
-    answer = space.kubectl("exec", "client", "--", "node", "-e", code).strip()
-    return sorted(entry["address"] for entry in json.loads(answer)) if answer.startswith("[") else [answer]
+    response = space.kubectl("exec", "client", "--", "node", "-e", code).strip()
+    return sorted(entry["address"] for entry in json.loads(response)) if response.startswith("[") else [response]
 
 
 def test_names_of_a_headless_service_and_its_pods(space: Space) -> None:
@@ -233,7 +233,7 @@ class TestIngress:
         def over_tls(host: str) -> str:
             context = ssl.create_default_context(cafile=tmp_path / f"{host}.crt")
             with (
-                socket.create_connection(("127.0.0.1", space.cluster.https_port), timeout=ANSWER_S) as plain,
+                socket.create_connection(("127.0.0.1", space.cluster.https_port), timeout=RESPONSE_S) as plain,
                 context.wrap_socket(plain, server_hostname=host) as secured,
             ):
                 secured.sendall(f"GET / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode())

@@ -38,12 +38,12 @@ def whoami(host: str, port: int = 8080) -> str:
 def test_pods_on_three_nodes_reach_each_other(three: Cluster) -> None:
     pods = three.ready_pods("app=web")
     assert {pod["spec"]["nodeName"] for pod in pods.values()} == NODES
-    eventually(lambda: set(three.answering()) == set(pods), "answers from every node", 20)
+    eventually(lambda: set(three.responding()) == set(pods), "answers from every node", 20)
     for name in pods:
         for other in pods.values():
             assert three.kubectl("exec", "-n", "notes", name, "--", "node", "-e", whoami(other["status"]["podIP"]))
-        answer = three.kubectl("exec", "-n", "notes", name, "--", "node", "-e", whoami("web", 80))
-        assert answer.strip() in pods
+        response = three.kubectl("exec", "-n", "notes", name, "--", "node", "-e", whoami("web", 80))
+        assert response.strip() in pods
 
 
 def backends(space: Space) -> list[bool]:

@@ -39,7 +39,7 @@ def test_servers_first_then_the_others_and_no_request_is_lost(web_to_upgrade: We
         assert versions(server) == {"node-1": NEXT, "a2": NEXT, "b1": __version__}
     finally:
         server.run("touch", "/run/enough")
-        answers = load.communicate(timeout=LIMIT_S)[0].split()
+        responses = load.communicate(timeout=LIMIT_S)[0].split()
     assert containers(server, "-l", "app=web") == before
-    assert answers.count("served") > 20
-    assert "lost" not in answers
+    assert responses.count("served") > 20
+    assert "lost" not in responses

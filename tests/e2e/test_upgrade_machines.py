@@ -48,7 +48,7 @@ class Readers:
         )
 
     def stop(self) -> tuple[dict[str, int], dict[str, list[str]]]:
-        """The number of answers from each machine, and what was lost."""
+        """The number of responses from each machine, and what was lost."""
         found = json.loads(self._process.communicate()[0])
         took(found["slowest_s"], "the slowest answer during the upgrade", 5)
         return found["served"], found["lost"]
@@ -68,7 +68,7 @@ def machines(tmp_path: Path) -> Iterator[Laboratory]:
         yield found
 
 
-def answers(machines: Laboratory, machine: Machine) -> bool:
+def responds(machines: Laboratory, machine: Machine) -> bool:
     url = f"http://{machine.address}/whoami"
     machines.inside("curl", "-sf", "--max-time", "30", "-H", f"Host: {HOST}", url)
     return True
@@ -77,7 +77,7 @@ def answers(machines: Laboratory, machine: Machine) -> bool:
 def test_every_machine_is_upgraded_and_no_request_is_lost(machines: Laboratory) -> None:
     first = machines["a1"]
     for machine in machines.machines.values():
-        eventually(lambda machine=machine: answers(machines, machine), f"the application at {machine.name}")
+        eventually(lambda machine=machine: responds(machines, machine), f"the application at {machine.name}")
     before = containers(first, "-n", "notes")
     readers = Readers(machines)
     try:

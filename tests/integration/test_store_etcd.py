@@ -142,9 +142,9 @@ def test_two_servers_never_allocate_an_address_or_port_twice(two: TwoServers):
                 client.create(core.SERVICE, service(f"{side}-same-{turn}", **asked))
                 for side, client in (("a", a), ("b", b))
             ]
-            answers = await asyncio.gather(*both, return_exceptions=True)
-            assert sum(isinstance(answer, Invalid) for answer in answers) <= 2
-            assert sum(isinstance(answer, dict) for answer in answers) <= 1
+            responses = await asyncio.gather(*both, return_exceptions=True)
+            assert sum(isinstance(response, Invalid) for response in responses) <= 2
+            assert sum(isinstance(response, dict) for response in responses) <= 1
         listed = [obj["spec"] for obj in (await b.list(core.SERVICE, None)).items]
         addresses = [spec["clusterIP"] for spec in listed]
         ports = [port["nodePort"] for spec in listed for port in spec["ports"] if "nodePort" in port]
@@ -174,10 +174,10 @@ def test_two_servers_admit_no_more_than_a_quota_together(two: TwoServers):
                 for n in range(25)
                 for side, client in (("a", a), ("b", b))
             ]
-            answers = await asyncio.gather(*creates, return_exceptions=True)
-            rejected = [answer for answer in answers if isinstance(answer, Exception)]
+            responses = await asyncio.gather(*creates, return_exceptions=True)
+            rejected = [response for response in responses if isinstance(response, Exception)]
             assert all(isinstance(why, Forbidden) and "exceeded quota: q" in why.message for why in rejected), rejected
-            assert len(answers) - len(rejected) == 10
+            assert len(responses) - len(rejected) == 10
             assert len((await b.list(core.SECRET, namespace)).items) == 10
         await a.close()
         await b.close()

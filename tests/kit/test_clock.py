@@ -78,11 +78,11 @@ def test_a_task_that_sleeps_again_and_again_is_woken_each_time():
 
 def test_within_returns_what_comes_in_time():
     async def scenario(clock):
-        async def answer():
+        async def respond():
             await clock.sleep(1)
             return 42
 
-        call = asyncio.ensure_future(within(clock, 2, answer()))
+        call = asyncio.ensure_future(within(clock, 2, respond()))
         await clock.advance(1)
         assert await call == 42
 

@@ -28,9 +28,9 @@ def masked(opcode, payload, *, final=True, mask=b"\x01\x02\x03\x04"):
 
 def test_the_handshake_is_that_of_the_rfc():
     headers = {"sec-websocket-version": "13", "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ=="}
-    answer = handshake(headers, "v5.channel.k8s.io").decode()
-    assert "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n" in answer
-    assert "Sec-WebSocket-Protocol: v5.channel.k8s.io\r\n" in answer
+    response = handshake(headers, "v5.channel.k8s.io").decode()
+    assert "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n" in response
+    assert "Sec-WebSocket-Protocol: v5.channel.k8s.io\r\n" in response
     with pytest.raises(WebSocketError):
         handshake({"sec-websocket-version": "8", "sec-websocket-key": "x"}, "v5.channel.k8s.io")
 

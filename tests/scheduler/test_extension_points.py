@@ -9,7 +9,7 @@ import pytest
 from kajitori.api.kinds import core
 from kajitori.api.meta import condition_of
 from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.client.wire import Answer
+from kajitori.client.wire import WireResponse
 from kajitori.scheduler import extender
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.extender import ExtenderSettings
@@ -259,7 +259,7 @@ def test_custom_post_filter_plugin(world, pod):
 class Wire:
     """An extender that gives prepared answers; `asked` contains the questions."""
 
-    answers: ClassVar[dict] = {}
+    responses: ClassVar[dict] = {}
     asked: ClassVar[list] = []
 
     def __init__(self, access, clock, user_agent, settings):
@@ -268,8 +268,8 @@ class Wire:
     async def request(self, method, target, body, headers):
         question = orjson.loads(body)
         self.asked.append((target, question))
-        answer = self.answers[target](question)
-        return answer if isinstance(answer, Answer) else Answer(200, {}, orjson.dumps(answer))
+        response = self.responses[target](question)
+        return response if isinstance(response, WireResponse) else WireResponse(200, {}, orjson.dumps(response))
 
 
 @pytest.fixture
@@ -277,11 +277,11 @@ def wire(monkeypatch):
     monkeypatch.setattr(extender, "Transport", Wire)
     monkeypatch.setattr(Wire, "asked", [])
 
-    def answering(**answers):
-        monkeypatch.setattr(Wire, "answers", {f"/{verb}": answer for verb, answer in answers.items()})
+    def responding(**responses):
+        monkeypatch.setattr(Wire, "responses", {f"/{verb}": response for verb, response in responses.items()})
         return Wire
 
-    return answering
+    return responding
 
 
 def _extender(**settings):
@@ -345,7 +345,7 @@ def test_extender_chooses_preemption_victims(wire):
 
 @pytest.mark.parametrize(("ignorable", "node_name"), [(True, "a"), (False, "")])
 def test_an_extender_that_fails_stops_its_pods_unless_it_may_be_ignored(wire, ignorable, node_name):
-    wire(filter=lambda _: Answer(500, {}, b""))
+    wire(filter=lambda _: WireResponse(500, {}, b""))
 
     async def run():
         extenders = _extender(filter_verb="filter", ignorable=ignorable, managed_resources=("cpu",))

@@ -1,4 +1,4 @@
-"""Adding up requests gives the same answers as trying all filters, for any cluster."""
+"""Adding up requests gives the same responses as trying all filters, for any cluster."""
 
 import random
 

@@ -219,7 +219,7 @@ def test_a_binding_that_fails_is_tried_again(error):
 
 @scenario
 async def test_pod_deleted_during_binding_releases_its_capacity():
-    answered = asyncio.Event()
+    responded = asyncio.Event()
 
     class Slow(Failing):
         def __getattr__(self, verb):
@@ -227,7 +227,7 @@ async def test_pod_deleted_during_binding_releases_its_capacity():
 
             async def create(resource, obj, *arguments, **options):
                 if options.get("name") == "doomed":
-                    await answered.wait()
+                    await responded.wait()
                 return await call(resource, obj, *arguments, **options)
 
             return create if verb == "create" else call
@@ -237,7 +237,7 @@ async def test_pod_deleted_during_binding_releases_its_capacity():
         assert await cluster.node_of("next") == ""
         await cluster.plane.client.delete(core.POD, "doomed", "default", grace_period_s=0)
         await cluster.clock.advance(2)
-        answered.set()
+        responded.set()
         await cluster.clock.advance(2)
         assert await cluster.placed() == {"next": "a"}
 

@@ -36,10 +36,10 @@ class Unreliable:
             fails = not self.calm and self._rng.random() < 0.2
             if fails and self._rng.random() < 0.5:
                 raise self._rng.choice([Conflict("no"), ServiceUnavailable("no"), Disconnected("no")])
-            answer = await call(resource, *arguments, **options)
+            response = await call(resource, *arguments, **options)
             if fails:
                 raise Disconnected("the answer was lost")
-            return answer
+            return response
 
         return unreliable
 

@@ -41,7 +41,7 @@ def asked(guard, path, token="", certificate=None):
 
 
 @pytest.mark.parametrize(
-    ("path", "token", "certificate", "answer"),
+    ("path", "token", "certificate", "response"),
     [
         ("/healthz", "", None, (200, "")),
         ("/livez", "bad", None, (200, "")),
@@ -52,8 +52,8 @@ def asked(guard, path, token="", certificate=None):
         ("/flagz", "good", None, (403, f'forbidden: User "{SCRAPER["username"]}" cannot get path "/flagz"')),
     ],
 )
-def test_probes_are_open_and_the_api_server_decides_about_the_rest(path, token, certificate, answer):
-    assert asked(Guard(ApiServer(), VirtualClock()), path, token, certificate) == answer
+def test_probes_are_open_and_the_api_server_decides_about_the_rest(path, token, certificate, response):
+    assert asked(Guard(ApiServer(), VirtualClock()), path, token, certificate) == response
 
 
 def test_review_results_are_cached_for_ten_seconds():

@@ -29,9 +29,9 @@ async def served(status, port=0):
 async def get(port, path, head=""):
     reader, writer = await asyncio.open_connection(LOCAL, port)
     writer.write(f"GET {path} HTTP/1.1\r\nHost: a\r\n{head}\r\n".encode())
-    answer = (await reader.read()).decode()
+    response = (await reader.read()).decode()
     writer.close()
-    return int(answer.split()[1]), answer.partition("\r\n\r\n")[2]
+    return int(response.split()[1]), response.partition("\r\n\r\n")[2]
 
 
 def test_health_and_metrics_are_served_by_their_paths():

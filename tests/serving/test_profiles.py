@@ -46,12 +46,12 @@ def test_tasks_are_shown_with_what_they_wait_for() -> None:
         wish = asyncio.Event()
         waiting = [asyncio.create_task(wait_for_a_wish(wish)) for _ in range(3)]
         await asyncio.sleep(0)
-        answer = await Profiles(VirtualClock()).answer(f"{PREFIX}/goroutine", {"debug": ["2"]})
-        binary = await Profiles(VirtualClock()).answer(f"{PREFIX}/goroutine", {})
+        response = await Profiles(VirtualClock()).respond(f"{PREFIX}/goroutine", {"debug": ["2"]})
+        binary = await Profiles(VirtualClock()).respond(f"{PREFIX}/goroutine", {})
         assert b"wait_for_a_wish" in read(binary.body)[6]
         wish.set()
         await asyncio.gather(*waiting)
-        return answer.body.decode()
+        return response.body.decode()
 
     text = asyncio.run(main())
     assert text.startswith("3 tasks:\n    Event.wait\n")
@@ -62,9 +62,9 @@ def test_tasks_are_shown_with_what_they_wait_for() -> None:
     ("path", "query", "status"),
     [("", {}, 200), ("/", {}, 200), ("/cmdline", {}, 200), ("/heap", {}, 404), ("/profile", {"seconds": ["301"]}, 400)],
 )
-def test_each_page_answers_with_its_status(path: str, query: dict[str, list[str]], status: int) -> None:
-    answer = asyncio.run(Profiles(VirtualClock()).answer(PREFIX + path, query))
-    assert answer.status == HTTPStatus(status)
+def test_each_page_responds_with_its_status(path: str, query: dict[str, list[str]], status: int) -> None:
+    response = asyncio.run(Profiles(VirtualClock()).respond(PREFIX + path, query))
+    assert response.status == HTTPStatus(status)
 
 
 class UntilWorked(VirtualClock):
@@ -88,9 +88,9 @@ def test_a_cpu_profile_finds_the_work_of_a_thread_and_is_the_only_one() -> None:
     async def main() -> tuple[bytes, HTTPStatus]:
         clock, loop = UntilWorked(), asyncio.get_running_loop()
         profiles = Profiles(clock)
-        asked = asyncio.create_task(profiles.answer(f"{PREFIX}/profile", {}))
+        asked = asyncio.create_task(profiles.respond(f"{PREFIX}/profile", {}))
         await asyncio.sleep(0)
-        second = await profiles.answer(f"{PREFIX}/profile", {})
+        second = await profiles.respond(f"{PREFIX}/profile", {})
         threading.Thread(target=work, args=(lambda: loop.call_soon_threadsafe(clock.worked.set),)).start()
         return (await asked).body, second.status
 

@@ -75,7 +75,7 @@ def etcd(tmp_path: Path):
 
 @pytest.fixture
 def connected():
-    """`await connected(address)` returns a store once the server answers."""
+    """`await connected(address)` returns a store once the server responds."""
     return connect
 
 

@@ -80,14 +80,14 @@ def test_many_concurrent_calls_are_queued(monkeypatch):
 
     class Channel:
         def unary_unary(self, method, **_):
-            async def answer(request, timeout):
+            async def respond(request, timeout):
                 under_way.add(id(request))
                 most.append(len(under_way))
                 await asyncio.sleep(0)
                 under_way.discard(id(request))
                 return request
 
-            return answer
+            return respond
 
     async def main():
         members = Members(EtcdAddress(("a:1",)))
@@ -100,12 +100,12 @@ def test_many_concurrent_calls_are_queued(monkeypatch):
 
 
 def test_etcd_connections_bypass_the_http_proxy(monkeypatch):
-    async def answer(request, context):
+    async def respond(request, context):
         return request
 
     async def main():
         server = grpc.aio.server()
-        methods = {"Range": grpc.unary_unary_rpc_method_handler(answer)}
+        methods = {"Range": grpc.unary_unary_rpc_method_handler(respond)}
         server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler("KV", methods)])
         port = server.add_insecure_port("127.0.0.1:0")
         await server.start()
@@ -153,7 +153,7 @@ def test_a_watch_outlives_a_restart_of_its_member(etcd, connected):
 
 
 @pytest.mark.slow
-def test_reads_go_to_a_member_that_answers(etcd, connected):
+def test_reads_go_to_a_member_that_responds(etcd, connected):
     async def main():
         await (await connected(etcd.address)).close()
         both = f"etcd://127.0.0.1:1,{etcd.address.removeprefix('etcd://')}"

@@ -1,4 +1,4 @@
-"""When a member of etcd does not answer, requests go to one that has a leader."""
+"""When a member of etcd does not respond, requests go to one that has a leader."""
 
 import asyncio
 from collections.abc import Callable
@@ -37,8 +37,8 @@ def follows(member: str, leader: str = "", *, learns: bool = False) -> pb.Status
     ],
 )
 def test_member_is_usable_only_if_its_leader_responds_too(leaders: dict[str, str], found: str) -> None:
-    answers = {member: follows(member, leader) for member, leader in leaders.items()}
-    assert choose(answers, 3, A) == found
+    responses = {member: follows(member, leader) for member, leader in leaders.items()}
+    assert choose(responses, 3, A) == found
 
 
 def test_a_learner_takes_no_requests() -> None:
@@ -64,7 +64,7 @@ class Wire:
 
 
 def run(wire_of: Callable[[Calls], Wire], test: Callable[[Calls, Wire, VirtualClock], Any]) -> None:
-    """Run a test in which the first member has just left a request without an answer."""
+    """Run a test in which the first member has just left a request without a response."""
 
     async def main() -> None:
         clock = VirtualClock()

@@ -1,4 +1,4 @@
-"""A write whose answer is lost is carried out once, whatever became of it."""
+"""A write whose response is lost is carried out once, whatever became of it."""
 
 import asyncio
 from collections.abc import Callable

@@ -35,7 +35,7 @@ class Load:
     def __init__(self, rng: random.Random, batches: int) -> None:
         self.rng = rng
         self.left = batches
-        self.unanswered = 0
+        self.pending = 0
         self.stored: dict[int, tuple[str, bytes | None]] = {}
         self.acknowledged = FIRST
         self.existing: set[str] = set()
@@ -58,8 +58,8 @@ class Load:
         for outcome in outcomes:
             if not isinstance(outcome.result, Exception):
                 self.acknowledged = max(self.acknowledged, outcome.result)
-        self.unanswered -= len(outcomes)
-        if self.unanswered <= 0 and self.left >= 0:
+        self.pending -= len(outcomes)
+        if self.pending <= 0 and self.left >= 0:
             self._submit()
 
     def _submit(self) -> None:
@@ -78,11 +78,11 @@ class Load:
             (self.existing.discard if value is None else self.existing.add)(change.key)
             revision += 1
             self.stored[revision] = change.key, value
-        self.unanswered = len(changes)
+        self.pending = len(changes)
         for change in changes:
             self.writer.submit(Commit(change, None))
         if self.rng.random() < 0.2:
-            self.unanswered += 1
+            self.pending += 1
             self.writer.submit(Compact(self.rng.randrange(FIRST, self.writer.newest + 1)))
 
     def _change(self) -> Put | Delete:
@@ -213,7 +213,7 @@ def test_every_acknowledgement_follows_a_sync(tmp_path: Path):
     finally:
         apsw.connection_hooks.remove(exclusive)
         vfs.unregister()
-    groups = len(syncs) - 1  # the last answer is that of the stop
+    groups = len(syncs) - 1  # the last response is that of the stop
     assert groups >= 50
     assert syncs[:-1] == sorted(syncs[:-1]) and syncs[groups - 1] - opened >= 50
 

@@ -29,7 +29,7 @@ OPERATIONS = st.one_of(
 
 
 async def apply(store, operation):
-    """The store's answer, in a form that can be compared."""
+    """The store's response, in a form that can be compared."""
     verb, *arguments = operation
     try:
         match verb, arguments:

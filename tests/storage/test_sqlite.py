@@ -36,7 +36,7 @@ async def swept(store, monkeypatch: pytest.MonkeyPatch) -> None:
     await store.compact(oldest)  # it looks at the time again
     while store._writer._compaction.pending:
         await asyncio.sleep(0.01)
-    await store.compact(oldest)  # its last step is over when it answers
+    await store.compact(oldest)  # its last step is over when it responds
 
 
 def on(path: Path, scenario, **options):

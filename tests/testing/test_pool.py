@@ -123,7 +123,7 @@ def test_abandoned_response_is_not_given_to_the_next_cluster_request(cluster_poo
         raise TimeoutError
 
     with monkeypatch.context() as patch, pytest.raises(TimeoutError):
-        patch.setattr(cluster_pool, "_answer", interrupted)
+        patch.setattr(cluster_pool, "_respond", interrupted)
         with cluster_pool.cluster(nodes=2):
             pass
     with cluster_pool.cluster(nodes=1) as cluster:
@@ -336,11 +336,11 @@ def test_clusters_end_with_their_pool():
     with ClusterPool() as cluster_pool:
         context = cluster_pool.cluster()
         cluster = context.__enter__()
-        assert _answers(cluster)
-    assert not _answers(cluster)
+        assert _responds(cluster)
+    assert not _responds(cluster)
 
 
-def _answers(cluster: Cluster) -> bool:
+def _responds(cluster: Cluster) -> bool:
     try:
         return bool(cluster.revision())
     except OSError:

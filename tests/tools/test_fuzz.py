@@ -12,7 +12,7 @@ from tools.fuzz.__main__ import fuzz, resident_mb
 from tools.fuzz.documents import MARK
 from tools.fuzz.requests import Asked, Asker
 from tools.fuzz.response_checks import Judge
-from tools.fuzz.served import Answer
+from tools.fuzz.served import Response
 
 ASKED = Asked(b"GET /api/v1/pods HTTP/1.1\r\n\r\n", "stranger", "GET", "/api/v1/pods", False)
 JSON = b"HTTP/1.1 %b\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n%b"
@@ -57,5 +57,5 @@ def test_seed_reproduces_the_same_requests_at_another_time(monkeypatch: pytest.M
 )
 def test_responses_that_count_as_findings(wire: bytes, words: str) -> None:
     judge = Judge()
-    judge.judge(ASKED, Answer(wire, 0.1, False))
+    judge.judge(ASKED, Response(wire, 0.1, False))
     assert (words in judge.findings[0]) if words else not judge.findings

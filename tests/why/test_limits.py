@@ -98,7 +98,7 @@ def test_the_api_server_limits_the_open_queries_of_each_user():
                 await relay.ask(question, "a")
         first = sent[0]["object"]
         assert (first["spec"]["user"], first["spec"]["expires"]) == ("a", clock.now() + TIMEOUT_S)
-        await relay.answered(first["metadata"]["name"], {"error": "later", "retryAfterSeconds": 7})
+        await relay.responded(first["metadata"]["name"], {"error": "later", "retryAfterSeconds": 7})
         with pytest.raises(TooManyRequests, match="later") as raised:
             await tasks[0]
         assert raised.value.details["retryAfterSeconds"] == 7

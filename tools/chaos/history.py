@@ -67,7 +67,7 @@ def faults(writes: Sequence[Write], reads: Sequence[Read], watches: Sequence[Seq
 
 
 def _learn(writes: Sequence[Write], reads: Sequence[Read], watches: Sequence[Sequence[Seen]]) -> Iterator[str]:
-    """Give writes without an answer the revision at which others saw them."""
+    """Give writes without a response the revision at which others saw them."""
     by_value = {write.value: write for write in writes if write.value is not None}
     deletions = {write.revision: write for write in writes if write.value is None and write.revision}
     sightings: list[tuple[str, int, str | None]] = []

@@ -119,13 +119,13 @@ def _faulty(method: str) -> Callable[..., Any]:
             self.tell(f"{method} {about} answered with nothing")
             return []
         try:
-            answer = await plain(self, *arguments, **options)
+            response = await plain(self, *arguments, **options)
         except KeyError:
             raise RuntimeFailure(f"{about} is gone") from None
         if self.fails():
             self.tell(f"{method} {about} done, but the answer got lost")
             raise RuntimeDeadline("context deadline exceeded")
-        return answer
+        return response
 
     return call
 
@@ -135,7 +135,7 @@ for _method in CALLS.split():
 
 
 class FaultyClient:
-    """An API server that is unavailable at times, and whose answers get lost."""
+    """An API server that is unavailable at times, and whose responses get lost."""
 
     def __init__(self, client: Client, rng: random.Random) -> None:
         self._client, self._rng = client, rng
@@ -161,11 +161,11 @@ class FaultyClient:
                 raise Disconnected("connection refused")
             if self._rng.random() < self.chance:
                 raise self._rng.choice([ServiceUnavailable("no"), Disconnected("no")])
-            answer = await call(*arguments, **options)
+            response = await call(*arguments, **options)
             self.writes += verb == "patch" and arguments[0].kind == "Pod"
             if self._rng.random() < self.chance:
                 raise Disconnected("the answer was lost")
-            return answer
+            return response
 
         return unreliable
 

@@ -93,7 +93,7 @@ class Load:
         self.writes: list[Write] = []
         self.reads: list[Read] = []
         self.watches: list[list[Seen]] = []
-        self.answered_s: dict[EtcdStorage, list[float]] = {}
+        self.responded_s: dict[EtcdStorage, list[float]] = {}
         """The times of the writes through each store."""
         self.began = asyncio.Event()
 
@@ -102,7 +102,7 @@ class Load:
         for turn in range(len(self._addresses)):
             members = ",".join((*self._addresses[turn:], *self._addresses[:turn]))
             stores.append(EtcdStorage(EtcdAddress.parse(f"etcd://{members}?keepalive=2"), SystemClock()))
-            self.answered_s[stores[-1]] = []
+            self.responded_s[stores[-1]] = []
         watching = []
         async with asyncio.timeout(STARTED_MAX_S):
             for store in stores:
@@ -159,7 +159,7 @@ class Load:
             await asyncio.sleep(0.05)
             return record
         write.outcome, write.ended_s = Outcome.DONE, time.monotonic()
-        self.answered_s[store].append(write.ended_s)
+        self.responded_s[store].append(write.ended_s)
         return None if value is None else Record(key, value.encode(), 0, write.revision)
 
 
@@ -186,7 +186,7 @@ async def live(laboratory: Laboratory, rounds: int, seed: int) -> list[str]:
         lost_s = time.monotonic()
         await asyncio.to_thread(lose, machine)
         await asyncio.sleep(LOST_S)
-        gap_s = max(_longest_gap(moments, lost_s, time.monotonic()) for moments in load.answered_s.values())
+        gap_s = max(_longest_gap(moments, lost_s, time.monotonic()) for moments in load.responded_s.values())
         await asyncio.to_thread(bring_back, machine)
         if how in ("killed", "full"):  # etcd ends when it cannot write
             start_member(laboratory, machine)
@@ -207,8 +207,8 @@ async def live(laboratory: Laboratory, rounds: int, seed: int) -> list[str]:
     return contradictions + found
 
 
-def _longest_gap(answered_s: list[float], since_s: float, until_s: float) -> float:
-    moments = [since_s, *(moment for moment in answered_s if since_s < moment < until_s), until_s]
+def _longest_gap(responded_s: list[float], since_s: float, until_s: float) -> float:
+    moments = [since_s, *(moment for moment in responded_s if since_s < moment < until_s), until_s]
     return max(after - before for before, after in itertools.pairwise(moments))
 
 

@@ -66,9 +66,9 @@ async def _still_works(server: Served, judge: Judge) -> None:
         (_request("GET", f"{path}?watch=true"), b"200"),
         (_request("DELETE", f"{path}/after"), b"200"),
     ):
-        answer = await server.ask(request)
-        if answer.wire.split()[1:2] != [status] or (b"watch" in request and b'"ADDED"' not in answer.wire):
-            judge.findings.append(f"afterwards, {request[:80]!r} is answered with {answer.wire[:300]!r}")
+        response = await server.ask(request)
+        if response.wire.split()[1:2] != [status] or (b"watch" in request and b'"ADDED"' not in response.wire):
+            judge.findings.append(f"afterwards, {request[:80]!r} is answered with {response.wire[:300]!r}")
 
 
 def resident_mb() -> float:
@@ -106,9 +106,9 @@ async def fuzz(
                 known = len(judge.findings)
                 if talk:
                     faulthandler.dump_traceback_later(HUNG_S)
-                answer = await server.ask(asked.wire, asked.identity)
-                judge.judge(asked, answer)
-                asker.seen(answer.wire)
+                response = await server.ask(asked.wire, asked.identity)
+                judge.judge(asked, response)
+                asker.seen(response.wire)
                 if talk:
                     for finding in judge.findings[known:]:
                         print(f"#{count}: {finding}", flush=True)
@@ -132,8 +132,8 @@ def main() -> int:
     given = parser.parse_args()
     before_mb = resident_mb()
     judge = asyncio.run(fuzz(given.seed, given.seconds, given.requests, read_corpus(given.corpus), talk=True))
-    answers = ", ".join(f"{status}: {count}" for status, count in sorted(judge.statuses.items()))
-    print(f"answers: {answers}\nmemory: {before_mb:.0f} MB before, {resident_mb():.0f} MB after")
+    responses = ", ".join(f"{status}: {count}" for status, count in sorted(judge.statuses.items()))
+    print(f"answers: {responses}\nmemory: {before_mb:.0f} MB before, {resident_mb():.0f} MB after")
     for busy_s, request in judge.slowest:
         print(f"{busy_s * 1000:6.0f} ms  {request[:160]}")
     print(f"warnings logged: {len(judge.told)}; findings: {len(judge.findings)}")

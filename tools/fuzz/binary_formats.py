@@ -117,9 +117,9 @@ _FRAMES: tuple[Callable[[random.Random], bytes], ...] = (
 )
 
 
-def broken_answer(answer: bytes) -> str:
-    """The fault in the frames after the head of a server's answer; empty without one, or if a frame is incomplete."""
-    rest = answer
+def broken_response(response: bytes) -> str:
+    """The fault in the frames after the head of a server's response; empty without one, or if a frame is incomplete."""
+    rest = response
     while len(rest) >= 2:
         first, size, at = rest[0], rest[1], 2
         if first & 0x70 or size & 0x80 or first & 0x0F not in (1, 2, 8, 9, 10):

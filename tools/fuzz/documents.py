@@ -14,7 +14,7 @@ from kajitori.api.schema.definitions import definition_of
 from kajitori.api.schema.nodes import Node, node_of
 
 MARK = "never-to-be-told-5e1f"
-"""This text is in every Secret and bearer token; it must not appear in a log, or in an answer to other users."""
+"""This text is in every Secret and bearer token; it must not appear in a log, or in a response to other users."""
 
 STRINGS = (
     *("", "a", "x-1", "default", "Always", "http", "/", "/a/b", "..", "-", "a" * 64, "A_B", "1", "0", "true", "null"),

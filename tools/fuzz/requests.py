@@ -144,7 +144,7 @@ PATHS = (
 
 @dataclass(frozen=True)
 class Asked:
-    """The bytes of a request, and the facts that are needed to check its answer."""
+    """The bytes of a request, and the facts that are needed to check its response."""
 
     wire: bytes
     identity: str
@@ -165,7 +165,7 @@ class Asker:
         """Continue tokens from earlier answers."""
 
     def seen(self, body: bytes) -> None:
-        """Remember the parts of an answer that can be sent back later."""
+        """Remember the parts of a response that can be sent back later."""
         at = body.find(b'"continue":"', 0, 400)
         if at >= 0:
             self._tokens = [*self._tokens[-20:], body[at + 12 : at + 200].partition(b'"')[0].decode("latin-1")]

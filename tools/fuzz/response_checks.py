@@ -1,4 +1,4 @@
-"""Checks that apply to every answer."""
+"""Checks that apply to every response."""
 
 import base64
 import gzip
@@ -9,10 +9,10 @@ from dataclasses import dataclass, field
 import orjson
 import yaml
 
-from tools.fuzz.binary_formats import broken_answer
+from tools.fuzz.binary_formats import broken_response
 from tools.fuzz.documents import MARK
 from tools.fuzz.requests import Asked
-from tools.fuzz.served import Answer
+from tools.fuzz.served import Response
 
 BUSY_S_MAX = 1.0
 """The CPU time allowed for one request, during which no other one is served."""
@@ -35,7 +35,7 @@ BY_DESIGN: tuple[tuple[int, str, str], ...] = (
     ),
     (504, "^Timeout: Too large resource version", "a revision that has not come yet"),
 )
-"""Status, message, and why upstream gives the same answer. All other answers with 500 or more are findings."""
+"""Status, message, and why upstream gives the same response. All other responds with 500 or more are findings."""
 
 _MARKS = tuple({MARK.encode(), *(base64.b64encode(b" " * n + MARK.encode())[4:-4] for n in range(3))})
 _LINE = re.compile(rb"[A-Za-z0-9-]+: [^\x00-\x08\x0a-\x1f\x7f]*\Z")
@@ -65,16 +65,16 @@ class Judge(logging.Handler):
         if any(mark in text.encode("utf-8", "replace") for mark in _MARKS):
             self.findings.append(f"a secret is logged: {text}")
 
-    def judge(self, asked: Asked, answer: Answer) -> None:
-        for finding in self._faults(asked, answer):
-            self.findings.append(f"{finding}\n  {asked.identity}: {asked.wire[:1500]!r}\n  -> {answer.wire[:600]!r}")
-        self.slowest = sorted([*self.slowest, (answer.busy_s, repr(asked.wire[:300]))], reverse=True)[:5]
+    def judge(self, asked: Asked, response: Response) -> None:
+        for finding in self._faults(asked, response):
+            self.findings.append(f"{finding}\n  {asked.identity}: {asked.wire[:1500]!r}\n  -> {response.wire[:600]!r}")
+        self.slowest = sorted([*self.slowest, (response.busy_s, repr(asked.wire[:300]))], reverse=True)[:5]
 
-    def _faults(self, asked: Asked, answer: Answer) -> list[str]:
+    def _faults(self, asked: Asked, response: Response) -> list[str]:
         faults = []
-        if answer.busy_s > BUSY_S_MAX:
-            faults.append(f"held the processor for {answer.busy_s:.1f} s")
-        head, _, body = answer.wire.partition(b"\r\n\r\n")
+        if response.busy_s > BUSY_S_MAX:
+            faults.append(f"held the processor for {response.busy_s:.1f} s")
+        head, _, body = response.wire.partition(b"\r\n\r\n")
         if head.startswith(b"HTTP/1.1 100"):
             head, _, body = body.partition(b"\r\n\r\n")
         first, *lines = head.split(b"\r\n")
@@ -85,9 +85,9 @@ class Judge(logging.Handler):
         if b"Content-Encoding: gzip" in lines:
             body = gzip.decompress(body)
         if not first.startswith(b"HTTP/1.1 "):
-            return [*faults, "no answer" if not answer.over else "hung up without an answer"]
+            return [*faults, "no answer" if not response.over else "hung up without an answer"]
         status = int(first.split()[1])
-        if status == 101 and (broken := broken_answer(body)):
+        if status == 101 and (broken := broken_response(body)):
             faults.append(broken)
         self.statuses[status] = self.statuses.get(status, 0) + 1
         faults += [f"a broken header line {line!r}" for line in lines if not _LINE.match(line)]
@@ -99,7 +99,7 @@ class Judge(logging.Handler):
 
 
 def _rejection(asked: Asked, status: int, lines: list[bytes], body: bytes) -> list[str]:
-    if asked.method == "HEAD" or (status == 412 and not body):  # the same form as the answer about an unchanged file
+    if asked.method == "HEAD" or (status == 412 and not body):  # the same form as the response about an unchanged file
         return []
     kind = next((line.lower() for line in lines if line.lower().startswith(b"content-type: ")), b"")
     if not kind.startswith((b"content-type: application/json", b"content-type: application/yaml")):

@@ -25,7 +25,7 @@ PATIENCE_S = 120.0
 
 
 @dataclass(frozen=True)
-class Answer:
+class Response:
     """The received data. `busy_s` is the CPU time of the event loop, during which no other request is served; `over`
     tells whether the server closed the connection.
     """
@@ -101,8 +101,8 @@ class Served:
         self.clock = clock
         self.identities = identities
 
-    async def ask(self, request: bytes, identity: str = "root") -> Answer:
-        """Send bytes, and wait for the whole answer, or for the beginning of one that does not end."""
+    async def ask(self, request: bytes, identity: str = "root") -> Response:
+        """Send bytes, and wait for the whole response, or for the beginning of one that does not end."""
         wire = _Wire(self.identities[identity])
         connection = HttpConnection(self.server._http)
         wire.set_protocol(connection)
@@ -128,7 +128,7 @@ class Served:
         wire.close()
         wire.get_protocol().connection_lost(None)
         await asyncio.sleep(0)
-        return Answer(bytes(wire.written), busy_s, over)
+        return Response(bytes(wire.written), busy_s, over)
 
 
 def _whole(written: bytearray) -> bool:

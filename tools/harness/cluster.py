@@ -23,8 +23,8 @@ LIMIT_S = 240.0
 """No wait is given up sooner: on a busy machine, the right thing may take long to happen."""
 PATIENCE = 3
 """Waits that are long on an idle machine, too, are given up after this many times their usual length."""
-ANSWER_S = 30.0
-"""How long a client waits for an answer before it counts as lost."""
+RESPONSE_S = 30.0
+"""How long a client waits for a response before it counts as lost."""
 TIMEOUT = f"--timeout={LIMIT_S:.0f}s"
 """The option of kubectl."""
 
@@ -60,7 +60,7 @@ def took(time_s: float, what: str, usual_s: float) -> None:
 
 
 def eventually(check: Callable[[], Any], what: str, within_s: float = 60.0) -> Any:
-    """Repeat the check until it is true. A failure names what was expected, and the last answer."""
+    """Repeat the check until it is true. A failure names what was expected, and the last response."""
     wait, pause = Wait(what, within_s), threading.Event()
     while True:
         began_s = time.monotonic()
@@ -130,14 +130,14 @@ class Cluster:
         return {name: pod for name, pod in self.pods(selector, namespace).items() if serves(pod)}
 
     def fetch(self, path: str = "/", *, tls: bool = False, body: str | None = None) -> tuple[int, str]:
-        """Status and text of the answer to a request through the Ingress."""
+        """Status and text of the response to a request through the Ingress."""
         connection: http.client.HTTPConnection
         if tls:
             context = ssl.create_default_context()
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-            connection = http.client.HTTPSConnection("127.0.0.1", self.https_port, timeout=ANSWER_S, context=context)
+            connection = http.client.HTTPSConnection("127.0.0.1", self.https_port, timeout=RESPONSE_S, context=context)
         else:
-            connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=ANSWER_S)
+            connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=RESPONSE_S)
         try:
             headers = {"Host": HOST, "Content-Type": "application/x-www-form-urlencoded"}
             connection.request("POST" if body else "GET", path, body, headers)
@@ -146,8 +146,8 @@ class Cluster:
         finally:
             connection.close()
 
-    def answering(self, requests: int = 30) -> Counter[str]:
-        """The number of answers from each pod."""
+    def responding(self, requests: int = 30) -> Counter[str]:
+        """The number of responses from each pod."""
         return Counter(self.fetch("/whoami")[1] for _ in range(requests))
 
     def status(self) -> dict[str, Any]:
@@ -170,7 +170,7 @@ class Load:
     def __init__(self, cluster: Cluster, path: str = "/whoami", workers: int = 3) -> None:
         self._cluster, self._path = cluster, path
         self._stop = threading.Event()
-        self.answers: Counter[str] = Counter()
+        self.responses: Counter[str] = Counter()
         self.failures: list[str] = []
         self._slowest_s = 0.0
         self._threads = [threading.Thread(target=self._work, daemon=True) for _ in range(workers)]
@@ -187,7 +187,7 @@ class Load:
         took(self._slowest_s, f"the slowest answer to {self._path} under load", 5)
 
     def _work(self) -> None:
-        connection = http.client.HTTPConnection("127.0.0.1", self._cluster.http_port, timeout=ANSWER_S)
+        connection = http.client.HTTPConnection("127.0.0.1", self._cluster.http_port, timeout=RESPONSE_S)
         while not self._stop.wait(0.005):
             began_s = time.monotonic()
             try:
@@ -200,6 +200,6 @@ class Load:
                 continue
             self._slowest_s = max(self._slowest_s, time.monotonic() - began_s)
             if response.status == 200:
-                self.answers[text] += 1
+                self.responses[text] += 1
             else:
                 self.failures.append(f"{response.status} {text[:100]}")

@@ -34,10 +34,10 @@ class Target:
 
 
 class Connection(asyncio.Protocol):
-    """`answered(status, size)` is called for every answer, `piece(data)` for the data of a watch."""
+    """`answered(status, size)` is called for every response, `piece(data)` for the data of a watch."""
 
-    def __init__(self, answered: Callable[[int, int], None], piece: Callable[[bytes], None] | None = None) -> None:
-        self._answered = answered
+    def __init__(self, responded: Callable[[int, int], None], piece: Callable[[bytes], None] | None = None) -> None:
+        self._responded = responded
         self._piece = piece
         self._head = b""
         self._status = 0
@@ -75,7 +75,7 @@ class Connection(asyncio.Protocol):
         if self._missing < 0:
             self._tail = (self._tail + data)[-len(_LAST_CHUNK) :]
         if self._size == self._missing or self._tail == _LAST_CHUNK:
-            self._answered(self._status, self._size)
+            self._responded(self._status, self._size)
 
 
 class Clients:
@@ -98,7 +98,7 @@ class Clients:
         done = asyncio.get_running_loop().create_future()
         sent_s = 0.0
 
-        def answered(status: int, size: int) -> None:
+        def responded(status: int, size: int) -> None:
             nonlocal sent_s
             now_s = time.perf_counter()
             self.latencies_s.append(now_s - sent_s)
@@ -111,7 +111,7 @@ class Clients:
                 sent_s = now_s
                 connection.send(request)
 
-        connection = await self._target.open(Connection(answered))
+        connection = await self._target.open(Connection(responded))
         if (first := make()) is not None:
             sent_s = time.perf_counter()
             connection.send(first)
@@ -120,7 +120,7 @@ class Clients:
 
 
 async def fetch(target: Target, method: str, path: str, body: bytes = b"") -> bytes:
-    """Send one request on its own connection; returns the answer's body."""
+    """Send one request on its own connection; returns the response's body."""
     reader, writer = await asyncio.open_connection(target.host, target.port, ssl=target.tls, limit=2**26)
     request = target.request(method, path, body)
     writer.write(request.replace(b"\r\n\r\n", b"\r\nConnection: close\r\n\r\n", 1))

@@ -110,7 +110,7 @@ def upstream(
         disabled = {} if controls or admits else {"disable-admission-plugins": _NEED_CONTROLLERS}
         options = server_options(folder) | disabled
         start("kube-apiserver", {"etcd-servers": store, "cert-dir": folder, **address, **options})
-        wait_for("/readyz", lambda answer: answer == b"ok")
+        wait_for("/readyz", lambda response: response == b"ok")
         workers = {f"concurrent-{loop}-syncs": _WORKERS for loop in _LOOPS}
         if controls:
             start(
@@ -120,7 +120,7 @@ def upstream(
         if schedules:
             start("kube-scheduler", {"kubeconfig": kubeconfig, **_UNLIMITED})
         wait_for(
-            f"/api/v1/namespaces/default{'/serviceaccounts/default' * controls}", lambda answer: b'"uid"' in answer
+            f"/api/v1/namespaces/default{'/serviceaccounts/default' * controls}", lambda response: b'"uid"' in response
         )
         yield ControlPlane(target, kubeconfig, {name: process.pid for name, process in processes.items()})
 

@@ -7,9 +7,9 @@ It is a process of its own, because the controllers of a server and `kubectl` on
 agent is down, and because a busy kubelet should not delay their traffic.
 
 Every server in use is asked about once a second whether it is ready. One that says no or falls silent loses its
-connections, so that their clients change over, but only when another server is ready; without any other, a late answer
-is better than none. A late server is asked a second time, and keeps its connections if the other one is slow too. The
-servers are learned from their identity leases, and remembered for this machine's next start.
+connections, so that their clients change over, but only when another server is ready; without any other, a late
+response is better than none. A late server is asked a second time, and keeps its connections if the other one is slow
+too. The servers are learned from their identity leases, and remembered for this machine's next start.
 """
 
 import asyncio
@@ -94,7 +94,7 @@ class ApiBalancer:
         self._rng = rng or random.Random()
         self._chosen = ""
         self._found = asyncio.Event()
-        self._answers = True
+        self._available = True
         self._failures: dict[str, int] = {}
         self._doubt = asyncio.Event()
 
@@ -124,7 +124,7 @@ class ApiBalancer:
         used = sorted({*connections.servers, self._chosen} - {""}, key=self._order)
         asked = {server: asyncio.ensure_future(self._servers.is_ready(server)) for server in used}
         if used and await self._in_time(*asked.values()) and all(t.result() for t in asked.values()):
-            self._log_availability(answers=True)
+            self._log_availability(available=True)
             self._failures.clear()
             return
         # A server that fails at once is down or stopping. A late one may only share a slow etcd with all others.
@@ -139,7 +139,7 @@ class ApiBalancer:
         finally:
             better.cancel()
         if not found:
-            self._log_availability(answers=False)
+            self._log_availability(available=False)
             return
         left = [s for s in failed if s not in late or s in slower or self._failures[s] >= FAILURES_MAX]
         if self._chosen in ("", *left):
@@ -166,20 +166,20 @@ class ApiBalancer:
             for task in again.values():
                 task.cancel()
 
-    def _log_availability(self, *, answers: bool) -> None:
+    def _log_availability(self, *, available: bool) -> None:
         """Log when the last server falls silent, and when one responds again."""
-        if answers is not self._answers:
-            self._answers = answers
-            word = f"{self._chosen} responds again" if answers else f"no API server responds: {', '.join(self._all)}"
-            logger.log(logging.INFO if answers else logging.WARNING, "API servers: %s", word)
+        if available is not self._available:
+            self._available = available
+            word = f"{self._chosen} responds again" if available else f"no API server responds: {', '.join(self._all)}"
+            logger.log(logging.INFO if available else logging.WARNING, "API servers: %s", word)
 
     def _order(self, server: str) -> tuple[bool, str]:
         """The machine's own server comes first."""
         return server != self._own, server
 
-    async def _in_time(self, *answers: asyncio.Future[bool]) -> bool:
+    async def _in_time(self, *responses: asyncio.Future[bool]) -> bool:
         try:
-            await within(self._clock, LATE_S, asyncio.wait(answers))
+            await within(self._clock, LATE_S, asyncio.wait(responses))
         except TimeoutError:
             return False
         return True
@@ -202,8 +202,8 @@ class ApiBalancer:
         others = (server for server in servers if server != self._own)
         asked = {asyncio.ensure_future(self._servers.is_ready(server)): server for server in others}
         try:
-            for answer in asyncio.as_completed(asked):
-                await answer
+            for response in asyncio.as_completed(asked):
+                await response
                 ready = (server for task, server in asked.items() if task.done() and task.result())
                 if found := next(ready, ""):
                     return found
@@ -216,7 +216,7 @@ class ApiBalancer:
         """Read the leases now and then, and share new connections with servers that have come, until cancelled."""
         await self._found.wait()
         await self._clock.sleep(LEARN_FIRST_S)
-        answered: frozenset[str] = frozenset(self._all)
+        responded: frozenset[str] = frozenset(self._all)
         while True:
             try:
                 listed = await self._servers.listed(self._chosen)
@@ -227,10 +227,10 @@ class ApiBalancer:
                 self._known = known
                 self._remember(known)
             every = self._all
-            answers = await asyncio.gather(*map(self._servers.is_ready, every))
-            ready = frozenset(server for server, answer in zip(every, answers, strict=True) if answer)
-            self._lead_to(rebalanced(self._chosen, self._own, ready, answered, self._rng))
-            answered = ready
+            responses = await asyncio.gather(*map(self._servers.is_ready, every))
+            ready = frozenset(server for server, response in zip(every, responses, strict=True) if response)
+            self._lead_to(rebalanced(self._chosen, self._own, ready, responded, self._rng))
+            responded = ready
             await self._clock.sleep(LEARN_S * (0.5 + self._rng.random()))
 
 

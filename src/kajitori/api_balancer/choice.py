@@ -20,12 +20,12 @@ def remembered(listed: Sequence[str], before: Sequence[str]) -> tuple[str, ...]:
 
 
 def rebalanced(
-    chosen: str, own: str, answering: Collection[str], answered_before: Collection[str], rng: random.Random
+    chosen: str, own: str, responding: Collection[str], responded_before: Collection[str], rng: random.Random
 ) -> str:
     """The server for new connections, after all servers were asked. `own` is empty without a server of this machine."""
-    if own in answering:
+    if own in responding:
         return own
-    fresh = sorted(set(answering) - set(answered_before) - {chosen})
-    if chosen in answering and (not fresh or rng.random() * len(answering) >= len(fresh)):
+    fresh = sorted(set(responding) - set(responded_before) - {chosen})
+    if chosen in responding and (not fresh or rng.random() * len(responding) >= len(fresh)):
         return chosen
-    return rng.choice(fresh or sorted(answering)) if answering else chosen
+    return rng.choice(fresh or sorted(responding)) if responding else chosen

@@ -19,7 +19,7 @@ from kajitori.apiserver.requests.interfaces import Authorizer, User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock
 
-_LAST_ANSWER_S = 60.0
+_LAST_RESPONSE_S = 60.0
 """After this nobody waits for a response of a webhook that has been replaced."""
 
 
@@ -82,7 +82,7 @@ class Access:
 
     async def _retire(self, callers: Sequence[ReviewCaller]) -> None:
         try:
-            await self._clock.sleep(_LAST_ANSWER_S)
+            await self._clock.sleep(_LAST_RESPONSE_S)
         finally:
             for caller in callers:
                 await caller.close()

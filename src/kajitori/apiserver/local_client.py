@@ -15,7 +15,7 @@ from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
 from kajitori.client.service_accounts import ACTING
 from kajitori.client.verbs import WireClient
-from kajitori.client.wire import Answer, read_all
+from kajitori.client.wire import WireResponse, read_all
 
 WATCH_BUFFER = 1024
 """Chunks that a slow reader may leave lying; beyond, the server's own buffer fills, and then the watch gets 410."""
@@ -86,12 +86,12 @@ class ServerWire:
         self._agent = user_agent
         self._component = component
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         response = await self._respond(method, target, body, headers)
         async with aclosing(_pieces(response)) as pieces:
             whole = await read_all(pieces)
-        answered = {name.lower(): value for name, value in response.headers}
-        return Answer(response.status, {"content-type": response.content_type, **answered}, whole)
+        responded = {name.lower(): value for name, value in response.headers}
+        return WireResponse(response.status, {"content-type": response.content_type, **responded}, whole)
 
     @asynccontextmanager
     async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
@@ -108,7 +108,7 @@ class ServerWire:
         request = Request(method, unquote(raw_path), Query(query), sent, body, raw_path=raw_path)
         if self._component:
             request.component = CONTROLLERS + account if (account := ACTING.get()) else self._component
-        return await self._server.answer(request, self._user)
+        return await self._server.respond(request, self._user)
 
 
 async def _pieces(response: Response) -> AsyncGenerator[bytes, None]:

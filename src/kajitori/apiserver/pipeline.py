@@ -95,9 +95,9 @@ class Pipeline:
         self.extension = Extension()
 
     def __call__(self, request: Request) -> Coroutine[Any, Any, Response]:
-        return self.answer(request, None)
+        return self.respond(request, None)
 
-    async def answer(self, request: Request, user: User | None) -> Response:
+    async def respond(self, request: Request, user: User | None) -> Response:
         """`user` is given for calls inside the process, which are authenticated already."""
         started_s = request.received_s = self._clock.monotonic()
         info = request_info(request.method, request.path, request.query)
@@ -132,7 +132,7 @@ class Pipeline:
             response = trail.ended(response, info)
         if response is CONNECTION_TAKEN:
             return response
-        response.lines = request.answer_lines
+        response.lines = request.response_lines
         if trail is None and user is None:
             response.lines += _name_of(request)
         if warnings:
@@ -176,7 +176,7 @@ class Pipeline:
         attributes = attributes_of(user, info, request.query)
         flow = self._flow.flow_of(attributes)
         if info.subresource not in LONG_SUBRESOURCES:
-            request.answer_lines = flow.lines
+            request.response_lines = flow.lines
         verdict, reason = extension.authorizer.authorize(attributes)
         if verdict is Verdict.ASK:
             began_s = self._clock.monotonic()

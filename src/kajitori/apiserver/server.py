@@ -152,7 +152,7 @@ class ApiServer:
         self._pipeline = Pipeline(registry, clock, self.metrics, self._flow, self._dispatch)
         application = with_batches(around(with_notices(self._pipeline, self.config.notices)))
         if worker_group is not None:
-            application = behind_barrier(application, self.cache, worker_group, clock, self._store_answers)
+            application = behind_barrier(application, self.cache, worker_group, clock, self._store_responses)
             for path in _METRICS:
                 worker_group.offer(path, partial(self._snapshot, path))
         self._http = HttpServer(application, clock, self.config.limits, budget)
@@ -173,9 +173,9 @@ class ApiServer:
             lambda: [({}, self._http.failed_handshakes)],
         )
         # Log lines are written as they come: there is no writer that could be stuck.
-        self.health.live |= {"log": lambda: "", "etcd": self._store_answers}
+        self.health.live |= {"log": lambda: "", "etcd": self._store_responses}
         self.health.ready |= {
-            "etcd-readiness": self._store_answers,
+            "etcd-readiness": self._store_responses,
             "informer-sync": self._cache_follows,
             "shutdown": lambda: "process is shutting down" if self._stopping else "",
         }
@@ -190,7 +190,7 @@ class ApiServer:
             notes.process = worker_group.identity
             self._unlisted = forwarded(self._unlisted, worker_group)
 
-    async def _store_answers(self) -> str:
+    async def _store_responses(self) -> str:
         try:
             await within(self.clock, STORE_TIMEOUT_S, self.backend.storage.revision())
         except (StorageError, TimeoutError) as error:
@@ -285,9 +285,9 @@ class ApiServer:
             await self.journal.stop()
         self.backend.offloader.close()
 
-    async def answer(self, request: Request, user: User) -> Response:
+    async def respond(self, request: Request, user: User) -> Response:
         """A request from inside the process, by a user who needs no authentication."""
-        return await self._pipeline.answer(request, user)
+        return await self._pipeline.respond(request, user)
 
     def _dispatch(self, info: RequestInfo, context: RequestContext) -> Awaitable[Response]:
         is_write = info.verb in _WRITES and info.subresource not in LONG_SUBRESOURCES
@@ -382,17 +382,17 @@ class ApiServer:
     async def _api_document(self, context: RequestContext) -> Response:
         if (remote := self._remote_of(context.path)) is not None:
             return await remote(context)
-        return await self.backend.offloader.run(DOCUMENT_BYTES, self._openapi.answer(context)) or NOT_A_PATH
+        return await self.backend.offloader.run(DOCUMENT_BYTES, self._openapi.respond(context)) or NOT_A_PATH
 
     async def _flow_dump(self, context: RequestContext) -> Response:
         return dumps.respond(self._flow, context.path, self.clock.monotonic()) or NOT_A_PATH
 
     async def _profile(self, context: RequestContext) -> Response:
-        answer = await self._profiles.answer(context.path, context.query.values)
-        return Response(answer.status, answer.body, answer.content_type, tuple(answer.headers.items()))
+        response = await self._profiles.respond(context.path, context.query.values)
+        return Response(response.status, response.body, response.content_type, tuple(response.headers.items()))
 
     async def _checks(self, context: RequestContext) -> Response:
-        health = await self.health.answer(context.path, context.query.values)
+        health = await self.health.respond(context.path, context.query.values)
         if health is None:
             return NOT_A_PATH
         return Response(health.status, health.body, health.content_type, tuple(health.headers.items()))

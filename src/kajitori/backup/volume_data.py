@@ -10,7 +10,7 @@ from kajitori.datadir.data_dir import volume_directories
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running
 
-ANSWER_LIMIT_S = 5.0
+RESPONSE_LIMIT_S = 5.0
 
 
 def describe_volumes(layout: Layout) -> list[str]:
@@ -22,7 +22,7 @@ def describe_volumes(layout: Layout) -> list[str]:
 
 def _claims(layout: Layout) -> dict[str, str]:
     try:
-        volumes = ask(layout, lambda client: asyncio.wait_for(client.list(PERSISTENT_VOLUME), ANSWER_LIMIT_S))
+        volumes = ask(layout, lambda client: asyncio.wait_for(client.list(PERSISTENT_VOLUME), RESPONSE_LIMIT_S))
     except (CommandError, TimeoutError):
         return {}
     references = ((name_of(volume), volume["spec"].get("claimRef")) for volume in volumes.items)

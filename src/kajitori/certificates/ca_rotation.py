@@ -123,7 +123,7 @@ async def _in_stages(client: Client, layout: Layout, record: ClusterRecord, foll
 
 
 async def _patiently(ask: Callable[[], Awaitable[None]], clock: Clock) -> None:
-    """Ask the API server until it answers: it may just be taking up other certificates."""
+    """Ask the API server until it responds: it may just be taking up other certificates."""
     told = False
     while True:
         try:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from kajitori.api.batches import METHODS, PATH, WRITE_BYTES_MAX, WRITES_MAX, separated, write_path
 from kajitori.client.interface import Disconnected
 from kajitori.client.transport import TransportSettings
-from kajitori.client.wire import Answer, Wire
+from kajitori.client.wire import Wire, WireResponse
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
 
@@ -24,12 +24,12 @@ _Group = tuple[str, tuple[tuple[str, str], ...]]
 
 class _Write(NamedTuple):
     line: bytes
-    answer: "asyncio.Future[Answer | None]"
+    response: "asyncio.Future[WireResponse | None]"
     """None if the write was not sent."""
 
 
 class BatchingWire:
-    """Batches bindings, and with `all_writes` other small writes too; their answers have no headers. Those that
+    """Batches bindings, and with `all_writes` other small writes too; their responses have no headers. Those that
     find no free slot wait within the timeout of `settings`."""
 
     def __init__(self, wire: Wire, clock: Clock, settings: TransportSettings, *, all_writes: bool = False) -> None:
@@ -47,7 +47,9 @@ class BatchingWire:
     def address(self) -> object:
         return self._wire.address
 
-    def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Coroutine[Any, Any, Answer]:
+    def request(
+        self, method: str, target: str, body: bytes, headers: Mapping[str, str]
+    ) -> Coroutine[Any, Any, WireResponse]:
         is_wanted = method in METHODS and (self._all_writes or target.endswith("/binding"))
         fits = is_wanted and len(body) <= WRITE_BYTES_MAX and b"\n" not in body
         if fits and (found := write_path(target)) and self._clock.monotonic() >= self._singly_until_s:
@@ -62,13 +64,15 @@ class BatchingWire:
 
     async def _in_time(
         self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]
-    ) -> Answer:
+    ) -> WireResponse:
         try:
             return await self._deadlines.within(self._write(collection, method, path, body, headers))
         except TimeoutError:
             raise Disconnected(f"{self.address}: {method} {path}: no response within {self._timeout_s:g} s") from None
 
-    async def _write(self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def _write(
+        self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]
+    ) -> WireResponse:
         async with self._slots:
             loop = asyncio.get_running_loop()
             if not self._gathered:
@@ -76,7 +80,7 @@ class BatchingWire:
             write = _Write(f"{method} {path} ".encode() + body, loop.create_future())
             self._gathered.setdefault((collection, tuple(headers.items())), []).append(write)
             try:
-                return await write.answer or await self._wire.request(method, path, body, headers)
+                return await write.response or await self._wire.request(method, path, body, headers)
             except asyncio.CancelledError:
                 self._cancel_unwanted()
                 raise
@@ -84,15 +88,15 @@ class BatchingWire:
     def _cancel_unwanted(self) -> None:
         """A batch that still waits for a connection must not be sent after its component has lost the leadership."""
         for task, batch in self._sending.items():
-            if all(each.answer.done() for each in batch):
+            if all(each.response.done() for each in batch):
                 task.cancel()
 
     def _send_gathered(self) -> None:
         gathered, self._gathered = self._gathered, {}
         for (_, headers), writes in gathered.items():
-            waiting = [each for each in writes if not each.answer.done()]
+            waiting = [each for each in writes if not each.response.done()]
             if len(waiting) == 1:
-                waiting.pop().answer.set_result(None)
+                waiting.pop().response.set_result(None)
             for start in range(0, len(waiting), WRITES_MAX):
                 batch = waiting[start : start + WRITES_MAX]
                 task = asyncio.create_task(self._send(batch, dict(headers)))
@@ -102,24 +106,24 @@ class BatchingWire:
     async def _send(self, batch: Sequence[_Write], headers: Mapping[str, str]) -> None:
         body = b"\n".join([each.line for each in batch])
         try:
-            answers = self._split(await self._wire.request("POST", PATH, body, headers), len(batch))
+            responses = self._split(await self._wire.request("POST", PATH, body, headers), len(batch))
         except Exception as error:
             for each in batch:
-                if not each.answer.done():
-                    each.answer.set_exception(error)
+                if not each.response.done():
+                    each.response.set_exception(error)
             return
-        for each, answer in zip(batch, answers, strict=True):
-            if not each.answer.done():
-                each.answer.set_result(answer)
+        for each, response in zip(batch, responses, strict=True):
+            if not each.response.done():
+                each.response.set_result(response)
 
-    def _split(self, answer: Answer, count: int) -> Sequence[Answer | None]:
+    def _split(self, response: WireResponse, count: int) -> Sequence[WireResponse | None]:
         """After a 5xx the writes may have been stored, so they are not sent again. Raises Disconnected."""
-        if answer.status == 200:
+        if response.status == 200:
             with suppress(ValueError):
-                answers = [Answer(status, {}, body) for status, body in separated(answer.body)]
-                if len(answers) == count:
-                    return answers
+                responses = [WireResponse(status, {}, body) for status, body in separated(response.body)]
+                if len(responses) == count:
+                    return responses
         self._singly_until_s = self._clock.monotonic() + RETRY_S
-        if answer.status < 300:
+        if response.status < 300:
             raise Disconnected(f"{self.address}: the response to a batch is malformed: is this an API server?")
-        return [answer if answer.status >= 500 else None] * count
+        return [response if response.status >= 500 else None] * count

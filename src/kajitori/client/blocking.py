@@ -86,10 +86,10 @@ class BlockingClient:
         data = None if body is None else json.dumps(body).encode()
         response, text = self._exchange(method, path, data, headers)
         is_json = "json" in (response.headers.get("Content-Type") or "")
-        answer = json.loads(text) if is_json and text else text.decode(errors="replace")
+        reply = json.loads(text) if is_json and text else text.decode(errors="replace")
         if response.status >= 400:
-            raise ApiFailure(response.status, answer if isinstance(answer, dict) else {"message": answer})
-        return answer
+            raise ApiFailure(response.status, reply if isinstance(reply, dict) else {"message": reply})
+        return reply
 
     def _exchange(
         self, method: str, path: str, data: bytes | None, headers: dict[str, str]

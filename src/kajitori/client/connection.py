@@ -53,7 +53,7 @@ class Connection(asyncio.Protocol):
         self._error: Disconnected | None = None
         self._reset()
         self.requests = 0
-        self.answered = False
+        self.responded = False
         """Whether any byte of the response to the current request has come."""
         self.idle_since_s = 0.0
 
@@ -150,7 +150,7 @@ class Connection(asyncio.Protocol):
                 sock.setsockopt(socket.IPPROTO_TCP, option, value)
 
     def data_received(self, data: bytes) -> None:
-        self.answered = True
+        self.responded = True
         try:
             self._parser.feed_data(data)
         except httptools.HttpParserError as error:
@@ -165,8 +165,8 @@ class Connection(asyncio.Protocol):
 
     def connection_lost(self, error: Exception | None) -> None:
         if self._headers_complete and not self._framed and error is None:
-            # The answer has neither a length nor chunks, so the end of the connection is the end of the body (RFC 9112,
-            # 6.3).
+            # The response has neither a length nor chunks, so the end of the connection is the end of the body (RFC
+            # 9112, 6.3).
             self._complete = True
         self._fail(_reason(error) if isinstance(error, OSError) else "the server closed the connection")
         self._wake()
@@ -208,7 +208,7 @@ class Connection(asyncio.Protocol):
         self._framed = False
         self._keep_alive = False
         self._complete = False
-        self.answered = False
+        self.responded = False
 
     async def _wait(self) -> None:
         if self._error is not None:

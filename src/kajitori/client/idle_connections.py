@@ -34,7 +34,7 @@ class IdleConnections:
             try:
                 status, headers = await connection.request(head, body)
             except Disconnected:
-                stale = connection.requests > 1 and not connection.answered
+                stale = connection.requests > 1 and not connection.responded
                 connection.close()
                 lost += not stale
                 if not again or lost > 1:

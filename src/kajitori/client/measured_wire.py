@@ -3,7 +3,7 @@
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager
 
-from kajitori.client.wire import Answer, Wire
+from kajitori.client.wire import Wire, WireResponse
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family
 from kajitori.kit.series import Counter, Histogram
@@ -33,25 +33,25 @@ class MeasuredWire:
         yield self._requests.family
         yield self._durations.family
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         began_s, code = self._clock.monotonic(), "<error>"
         try:
-            answer = await self._wire.request(method, target, body, headers)
-            code = str(answer.status)
-            return answer
+            response = await self._wire.request(method, target, body, headers)
+            code = str(response.status)
+            return response
         finally:
             self._count(method, code, began_s)
 
     @asynccontextmanager
     async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
-        began_s, answered = self._clock.monotonic(), False
+        began_s, responded = self._clock.monotonic(), False
         try:
             async with self._wire.stream(target) as (status, pieces):
-                answered = True
+                responded = True
                 self._count("GET", str(status), began_s)
                 yield status, pieces
         finally:
-            if not answered:
+            if not responded:
                 self._count("GET", "<error>", began_s)
 
     def _count(self, method: str, code: str, began_s: float) -> None:

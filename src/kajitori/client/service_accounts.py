@@ -14,7 +14,7 @@ from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds.core import SERVICE_ACCOUNT
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
-from kajitori.client.wire import Answer, Wire
+from kajitori.client.wire import Wire, WireResponse
 from kajitori.kit.clock import Clock
 
 ACTING: ContextVar[str] = ContextVar("acting", default="")
@@ -70,14 +70,14 @@ class AccountTokens:
                 with suppress(AlreadyExists):
                     await self._client.create(SERVICE_ACCOUNT, {"metadata": {"name": account, "namespace": _NAMESPACE}})
             try:
-                answer = await self._client.create(
+                response = await self._client.create(
                     SERVICE_ACCOUNT, request, _NAMESPACE, name=account, subresource="token"
                 )
             except NotFound:
                 if made:
                     raise
                 continue
-            status, now_s = answer["status"], self._clock.now()
+            status, now_s = response["status"], self._clock.now()
             lasts_s = parse_timestamp(status["expirationTimestamp"]) - now_s
             return _Token(status["token"], now_s + lasts_s * _RENEWED_AFTER)
         raise AssertionError("the second attempt returns or raises")
@@ -96,18 +96,18 @@ class ActingWire:
     def address(self) -> object:
         return self._own.address
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         account = ACTING.get()
         if not account:
             return await self._own.request(method, target, body, headers)
         for _ in range(2):
             token = await self._tokens.of(account)
             sent = {**headers, "Authorization": f"Bearer {token}"}
-            answer = await self._others.request(method, target, body, sent)
-            if answer.status != 401:
+            response = await self._others.request(method, target, body, sent)
+            if response.status != 401:
                 break
             self._tokens.forget(account, token)
-        return answer
+        return response
 
     def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
         return self._own.stream(target)

@@ -13,7 +13,7 @@ from kajitori.client.idle_connections import IdleConnections
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.renewed_tls import RenewedAddress
-from kajitori.client.wire import Answer
+from kajitori.client.wire import WireResponse
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
@@ -67,7 +67,7 @@ class Transport:
     def address(self) -> Address:
         return self._server.current()
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         try:
             return await self._deadlines.within(self._request(method, target, body, headers))
         except TimeoutError:
@@ -80,8 +80,8 @@ class Transport:
         """Sends a GET over a connection that nothing else uses afterwards. It takes a kept one if there is any: a watch
         follows a list, and a TLS connection takes 60 kB at each end."""
         self._check_open()
-        answer = self._idle.request(self.address, self._head("GET", target, b"", headers or {}), b"", again=True)
-        connection, status, _ = await self._in_time("GET", target, answer)
+        response = self._idle.request(self.address, self._head("GET", target, b"", headers or {}), b"", again=True)
+        connection, status, _ = await self._in_time("GET", target, response)
         self._streams.add(connection)
         try:
             self._check_open()
@@ -120,19 +120,19 @@ class Transport:
     def _late(self, method: str, target: str) -> Disconnected:
         return Disconnected(f"{self.address}: {method} {target}: no response within {self._settings.timeout_s:g} s")
 
-    async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         async with self._slots:
             self._check_open()
             head, again = self._head(method, target, body, headers), method in SAFE_METHODS
             address = self.address
-            connection, status, answered = await self._idle.request(address, head, body, again=again)
+            connection, status, responded = await self._idle.request(address, head, body, again=again)
             try:
-                answer = Answer(status, answered, await connection.body())
+                response = WireResponse(status, responded, await connection.body())
             except BaseException:
                 connection.close()
                 raise
             self._idle.keep(connection, address)
-            return answer
+            return response
 
     def _check_open(self) -> None:
         if self._closed:

@@ -14,14 +14,14 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Disconnected, ObjectList, PatchType, WatchEvent, WatchEventType
 from kajitori.client.lean_json import can_be_lean, loads_lean
-from kajitori.client.wire import Answer, Wire, lines, read_all
+from kajitori.client.wire import Wire, WireResponse, lines, read_all
 
 JSON = {"Content-Type": "application/json"}
 _Loads = Callable[[bytes], Any]
 _PLAIN = re.compile(r"[A-Za-z0-9_.~/:-]*").fullmatch
 _EVENT_TYPES = {kind.value: kind for kind in WatchEventType}
 
-# Reasons for answers without a Status, as a proxy or a broken server sends them.
+# Reasons for responses without a Status, as a proxy or a broken server sends them.
 _REASONS = {
     400: "BadRequest",
     401: "Unauthorized",
@@ -179,7 +179,7 @@ class WireClient:
         }
         async with self._wire.stream(_target(_path(resource, namespace), query)) as (status, pieces):
             if status != 200:
-                raise error_of(Answer(status, {}, await read_all(pieces)))
+                raise error_of(WireResponse(status, {}, await read_all(pieces)))
             loads = self._loads(resource)
             async with aclosing(lines(pieces)) as events:
                 async for line in events:
@@ -188,8 +188,8 @@ class WireClient:
     async def raw(
         self, method: str, path: str, body: bytes = b"", headers: dict[str, str] | None = None
     ) -> tuple[int, dict[str, str], bytes]:
-        answer = await self._wire.request(method, path, body, headers or {})
-        return answer.status, answer.headers, answer.body
+        response = await self._wire.request(method, path, body, headers or {})
+        return response.status, response.headers, response.body
 
     async def close(self) -> None:
         await self._wire.close()
@@ -207,10 +207,10 @@ class WireClient:
         loads: _Loads = orjson.loads,
     ) -> Object:
         sent = headers or (JSON if body else {})
-        answer = await self._wire.request(method, _target(path, query) if query else path, body, sent)
-        if not 200 <= answer.status < 300:
-            raise error_of(answer)
-        return _document(answer.body, self._wire, loads)
+        response = await self._wire.request(method, _target(path, query) if query else path, body, sent)
+        if not 200 <= response.status < 300:
+            raise error_of(response)
+        return _document(response.body, self._wire, loads)
 
 
 def _path(resource: Resource, namespace: str | None, name: str | None = None, subresource: str | None = None) -> str:
@@ -235,15 +235,15 @@ def _document(body: bytes, wire: Wire, loads: _Loads) -> Object:
     return document  # type: ignore[no-any-return]
 
 
-def error_of(answer: Answer) -> StatusError:
+def error_of(response: WireResponse) -> StatusError:
     try:
-        status = orjson.loads(answer.body)
+        status = orjson.loads(response.body)
     except orjson.JSONDecodeError:
         status = None
     if not isinstance(status, dict) or status.get("kind") != "Status":
-        text = answer.body[:500].decode(errors="replace").strip()
-        message = text or f"the server responded with {answer.status} without a reason"
-        status = {"message": message, "code": answer.status, "reason": _REASONS.get(answer.status, "")}
+        text = response.body[:500].decode(errors="replace").strip()
+        message = text or f"the server responded with {response.status} without a reason"
+        status = {"message": message, "code": response.status, "reason": _REASONS.get(response.status, "")}
     return StatusError.from_status(status)
 
 

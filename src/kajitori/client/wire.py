@@ -7,7 +7,7 @@ from typing import Protocol
 
 
 @dataclass(slots=True)
-class Answer:
+class WireResponse:
     """Header names are lower case."""
 
     status: int
@@ -22,8 +22,8 @@ class Wire(Protocol):
     def address(self) -> object:
         """The server's name in error messages."""
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
-        """Send and read the whole answer."""
+    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
+        """Send and read the whole response."""
 
     def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
         """A GET request: its status, and the pieces of the body as they arrive."""

@@ -18,7 +18,7 @@ T = TypeVar("T")
 def ask(layout: Layout, question: Callable[[Client], Awaitable[T]]) -> T:
     """The response to the question. Raises NotFound, and CommandError for every other failure."""
 
-    async def answer() -> T:
+    async def respond() -> T:
         client = HttpClient(read_kubeconfig(layout.kubeconfig), SystemClock())
         try:
             return await question(client)
@@ -26,7 +26,7 @@ def ask(layout: Layout, question: Callable[[Client], Awaitable[T]]) -> T:
             await client.close()
 
     try:
-        return asyncio.run(answer())
+        return asyncio.run(respond())
     except NotFound:
         raise
     except KubeconfigError as error:

@@ -5,7 +5,7 @@ from http import HTTPStatus
 from pathlib import Path
 
 from kajitori.dashboard.guard import security_headers
-from kajitori.kit.http_messages import Answer, Failure, Request
+from kajitori.kit.http_messages import Failure, Request, Response
 
 STATIC = Path(__file__).with_name("static")
 PAGES = ("", "journey", "resources", "history", "why")
@@ -17,14 +17,14 @@ class Assets:
     def __init__(self) -> None:
         self._page = (STATIC / "index.html").read_bytes()
         self._files = {
-            f"/static/{file.name}": Answer(
+            f"/static/{file.name}": Response(
                 file.read_bytes(), f"{_TYPES[file.suffix]}; charset=utf-8", headers=security_headers()
             )
             for file in STATIC.iterdir()
             if file.suffix in _TYPES
         }
 
-    def answer(self, request: Request) -> Answer:
+    def respond(self, request: Request) -> Response:
         """Raises Failure."""
         if found := self._files.get(request.path):
             return found
@@ -32,4 +32,4 @@ class Assets:
             raise Failure(HTTPStatus.NOT_FOUND, "there is no such page")
         nonce = secrets.token_urlsafe(16)
         headers = security_headers(request.header("host"), nonce)
-        return Answer(self._page.replace(b"{nonce}", nonce.encode()), "text/html; charset=utf-8", headers=headers)
+        return Response(self._page.replace(b"{nonce}", nonce.encode()), "text/html; charset=utf-8", headers=headers)

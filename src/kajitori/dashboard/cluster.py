@@ -13,7 +13,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.client.verbs import WireClient, error_of
-from kajitori.client.wire import Answer, read_all
+from kajitori.client.wire import WireResponse, read_all
 from kajitori.kit.clock import Clock
 
 USER_AGENT = "kajitori-dashboard"
@@ -46,21 +46,21 @@ class Cluster:
     def address(self) -> object:
         return self._transport.address
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         used = self._transport
-        answer = await used.request(method, target, body, headers)
-        if answer.status == 401 and await self._renew(used):
+        response = await used.request(method, target, body, headers)
+        if response.status == 401 and await self._renew(used):
             return await self._transport.request(method, target, body, headers)
-        return answer
+        return response
 
     async def json(self, target: str, accept: str = "", method: str = "GET", body: bytes = b"") -> Object:
         """`body` is YAML, which includes JSON. Raises StatusError and Disconnected."""
         headers = {"Accept": accept or "application/json", **({"Content-Type": "application/yaml"} if body else {})}
-        answer = await self.request(method, target, body, headers)
-        if not 200 <= answer.status < 300:
-            raise error_of(answer)
+        response = await self.request(method, target, body, headers)
+        if not 200 <= response.status < 300:
+            raise error_of(response)
         try:
-            document: Object = orjson.loads(answer.body)
+            document: Object = orjson.loads(response.body)
         except orjson.JSONDecodeError:
             raise Disconnected(f"{self.address}: the response is not JSON: is this an API server?") from None
         return document
@@ -70,7 +70,7 @@ class Cluster:
         """Raises StatusError for every status but 200."""
         async with self._transport.stream(target, {"Accept": accept} if accept else None) as (status, pieces):
             if status != 200:
-                raise error_of(Answer(status, {}, await read_all(pieces)))
+                raise error_of(WireResponse(status, {}, await read_all(pieces)))
             yield status, pieces
 
     async def upgrade(

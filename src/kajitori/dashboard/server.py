@@ -34,7 +34,7 @@ from kajitori.dashboard.session import Session
 from kajitori.dashboard.usage import Usage
 from kajitori.history.reading import NoJournal
 from kajitori.kit.clock import within
-from kajitori.kit.http_messages import Answer, ChunkedBody, Failure, Request, read_request, send_answer
+from kajitori.kit.http_messages import ChunkedBody, Failure, Request, Response, read_request, send_response
 from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.streams import until_either_ends
 from kajitori.kit.websocket import WebSocketError, handshake
@@ -104,12 +104,12 @@ class Dashboard:
     async def _serve(self, guard: Guard, reader: Reader, writer: Writer) -> None:
         try:
             with suppress(OSError, EOFError):  # the browser has gone, or has opened a connection in advance
-                if answer := await self._answer(guard, reader, writer):
-                    await send_answer(writer, answer)
+                if response := await self._respond(guard, reader, writer):
+                    await send_response(writer, response)
         finally:
             writer.close()
 
-    async def _answer(self, guard: Guard, reader: Reader, writer: Writer) -> Answer | None:
+    async def _respond(self, guard: Guard, reader: Reader, writer: Writer) -> Response | None:
         """None if the response was streamed."""
         try:
             request = await within(self._cluster.clock, REQUEST_S, read_request(reader))
@@ -128,10 +128,10 @@ class Dashboard:
             problem = problem_of(InternalError(f"the dashboard cannot read the server's response: {error!r}"))
         return _json(problem, _ERRORS.get(problem["code"], HTTPStatus.BAD_GATEWAY))
 
-    async def _route(self, guard: Guard, request: Request, reader: Reader, writer: Writer) -> Answer | None:
+    async def _route(self, guard: Guard, request: Request, reader: Reader, writer: Writer) -> Response | None:
         guard.check_host(request)
         if request.method == "GET" and not request.wants_upgrade:
-            return self._assets.answer(request)
+            return self._assets.respond(request)
         guard.check_origin(request)
         route = request.method, request.path
         if route == ("POST", "/sign-in"):
@@ -204,5 +204,5 @@ def _upgrade(request: Request, writer: Writer) -> None:
     writer.write(handshake({name.lower(): value for name, value in request.headers}, PROTOCOL))
 
 
-def _json(document: object, status: HTTPStatus = HTTPStatus.OK) -> Answer:
-    return Answer(orjson.dumps(document), "application/json", status, security_headers())
+def _json(document: object, status: HTTPStatus = HTTPStatus.OK) -> Response:
+    return Response(orjson.dumps(document), "application/json", status, security_headers())

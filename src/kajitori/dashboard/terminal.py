@@ -9,7 +9,7 @@ import orjson
 from kajitori.api.errors import StatusError
 from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import error_of
-from kajitori.client.wire import Answer
+from kajitori.client.wire import WireResponse
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
 from kajitori.kit.clock import within
@@ -59,4 +59,4 @@ async def _accepted(reader: asyncio.StreamReader) -> None:
     except (OSError, BadMessage) as error:
         raise Disconnected(f"the API server did not open the terminal: {error}") from error
     if response.status != 101:
-        raise error_of(Answer(response.status, {}, bytes(response.body)))
+        raise error_of(WireResponse(response.status, {}, bytes(response.body)))

@@ -15,7 +15,7 @@ from kajitori.client.transport import TransportSettings
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.files import replace_file
 
-ANSWER_S, ANSWER_MAX_S = 2.1, 10.0
+RESPONSE_S, RESPONSE_MAX_S = 2.1, 10.0
 """The limit for a response. A server without its store says so after two seconds. Where answers usually take long,
 since a machine is overloaded, the limit is `SLACK` times as long as they take."""
 SLACK, FADING = 4.0, 0.9
@@ -37,7 +37,7 @@ class KnownServers:
 
     async def is_ready(self, server: str) -> bool:
         """A server that rejects the question still serves: only its own errors count."""
-        limit_s = min(max(ANSWER_S, SLACK * self._usual_s), ANSWER_MAX_S)
+        limit_s = min(max(RESPONSE_S, SLACK * self._usual_s), RESPONSE_MAX_S)
         began_s = self._clock.monotonic()
         try:
             status, _, _ = await within(self._clock, limit_s, self._client(server).raw("GET", READY))
@@ -62,7 +62,7 @@ class KnownServers:
     def _client(self, server: str) -> HttpClient:
         if server not in self._clients:
             access = replace(self._access, server=f"https://{server}", tls_server_name=CERTIFIED, socket="")
-            settings = TransportSettings(connections=2, timeout_s=ANSWER_MAX_S)
+            settings = TransportSettings(connections=2, timeout_s=RESPONSE_MAX_S)
             self._clients[server] = HttpClient(access, self._clock, "kajitori-switch", settings)
         return self._clients[server]
 

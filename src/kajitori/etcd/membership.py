@@ -52,7 +52,7 @@ async def take_part(layout: Layout, record: ClusterRecord, clock: Clock, others:
 
 async def _remove_dead(cluster: EtcdCluster, member: Member) -> None:
     """The member of this server from before, of which only the entry is left."""
-    if (await cluster.status(member)).answers:
+    if (await cluster.status(member)).responds:
         place = urlsplit(member.peer_urls[0]).hostname
         raise CommandError(
             f"the cluster already has a server {member.name}, which is running at {place}: choose another name with "
@@ -167,7 +167,7 @@ async def _serving(layout: Layout, clock: Clock, others: Sequence[str]) -> list[
 async def running_members(layout: Layout, clock: Clock) -> list[str]:
     """The client addresses of the other servers' members that run, with or without a quorum."""
     statuses = await _statuses(layout, clock, other_members(layout))
-    return [address for address, status in statuses.items() if status.answers]
+    return [address for address, status in statuses.items() if status.responds]
 
 
 async def go_on_alone(layout: Layout, record: ClusterRecord, clock: Clock) -> int:

@@ -18,7 +18,7 @@ from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_channel import EtcdAddress
 from kajitori.storage.interface import Unavailable
 
-ANSWER_LIMIT_S, LOOK_S = 60.0, 0.1
+RESPONSE_LIMIT_S, LOOK_S = 60.0, 0.1
 
 
 @asynccontextmanager
@@ -35,8 +35,8 @@ async def brief_member(
     _, _, query = store_url(layout).partition("?")
     store = EtcdStorage(EtcdAddress.parse(f"etcd://{LOOPBACK}:{CLIENT_PORT}?{query}"), clock)
     try:
-        until_s = clock.monotonic() + ANSWER_LIMIT_S
-        while not await _answers(store):
+        until_s = clock.monotonic() + RESPONSE_LIMIT_S
+        while not await _responds(store):
             if process.returncode is not None or clock.monotonic() > until_s:
                 raise CommandError(f"etcd does not respond: {last_words(log)} (see {log})")
             await clock.sleep(LOOK_S)
@@ -62,7 +62,7 @@ async def running_store(layout: Layout, record: ClusterRecord, clock: Clock) -> 
         await store.close()
 
 
-async def _answers(store: EtcdStorage) -> bool:
+async def _responds(store: EtcdStorage) -> bool:
     try:
         await store.revision()
         return True

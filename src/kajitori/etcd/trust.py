@@ -16,7 +16,7 @@ from kajitori.kit.files import replace_file
 from kajitori.storage.etcd_cluster import Member
 
 CHECK_INTERVAL_S = 3.0
-OTHERS_LIMIT_S, OWN_LIMIT_S, ANSWER_LOOK_S = 30.0, 90.0, 0.5
+OTHERS_LIMIT_S, OWN_LIMIT_S, RESPONSE_LOOK_S = 30.0, 90.0, 0.5
 _CERTIFICATE = re.compile(rb"-----BEGIN .*?-----END [^\n]*", re.DOTALL)
 
 
@@ -39,7 +39,7 @@ async def turn_to_restart(layout: Layout, record: ClusterRecord, clock: Clock) -
         await clock.sleep(CHECK_INTERVAL_S)
     until_s = clock.monotonic() + OTHERS_LIMIT_S
     while clock.monotonic() < until_s and not await _others_are_well(layout, record, clock):
-        await clock.sleep(ANSWER_LOOK_S)
+        await clock.sleep(RESPONSE_LOOK_S)
 
 
 async def _others_are_well(layout: Layout, record: ClusterRecord, clock: Clock) -> bool:
@@ -61,5 +61,5 @@ async def until_trusted(layout: Layout, clock: Clock) -> None:
             async with cluster_at(layout, clock, [own]) as cluster:
                 if not (await cluster.status(Member(0, own, (), (own,)))).fault:
                     return
-        await clock.sleep(ANSWER_LOOK_S)
+        await clock.sleep(RESPONSE_LOOK_S)
     raise CommandError(f"etcd has not restarted with the new CAs: see {layout.log('etcd')}")

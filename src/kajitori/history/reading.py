@@ -47,11 +47,11 @@ async def _get(client: Client, kind: Resource, namespace: str, parameters: Objec
     if code == 404:
         raise NoJournal("this cluster has no journal: it needs Kajitori's API server, with a --journal-size above 0")
     try:
-        answer: Object = orjson.loads(body)
+        response: Object = orjson.loads(body)
     except orjson.JSONDecodeError:
         raise StatusError(f"the response of the journal is not JSON (status {code})") from None
-    if code == 403 and (answer.get("details") or {}).get("group") == GROUP:
-        raise NoJournal(f"this cluster has no journal, or does not let you read it: {answer.get('message')}")
+    if code == 403 and (response.get("details") or {}).get("group") == GROUP:
+        raise NoJournal(f"this cluster has no journal, or does not let you read it: {response.get('message')}")
     if code != 200:
-        raise StatusError.from_status(answer)
-    return answer
+        raise StatusError.from_status(response)
+    return response

@@ -13,7 +13,7 @@ from kajitori.datadir.known_servers import KnownServers, read_servers
 from kajitori.datadir.layout import Layout
 from kajitori.kit.clock import Clock, within
 
-ANSWER_LIMIT_S = 2.0
+RESPONSE_LIMIT_S = 2.0
 
 
 def server_time_s(headers: Mapping[str, str]) -> float | None:
@@ -34,14 +34,14 @@ async def skewed_clocks(layout: Layout, clock: Clock, running: str = "") -> dict
 
     async def skew_of(server: str) -> str:
         with suppress(Disconnected, TimeoutError):
-            if (theirs_s := server_time_s(await within(clock, ANSWER_LIMIT_S, servers.headers(server)))) is not None:
+            if (theirs_s := server_time_s(await within(clock, RESPONSE_LIMIT_S, servers.headers(server)))) is not None:
                 return describe_skew(theirs_s - clock.now())
         return ""
 
     try:
         addresses = set(read_servers(layout.servers))
         with suppress(StatusError, Disconnected, TimeoutError):
-            addresses.update(await within(clock, ANSWER_LIMIT_S, servers.listed(running)) if running else ())
+            addresses.update(await within(clock, RESPONSE_LIMIT_S, servers.listed(running)) if running else ())
         found = await asyncio.gather(*map(skew_of, sorted(addresses)))
         return {server: skew for server, skew in zip(sorted(addresses), found, strict=True) if skew}
     finally:

@@ -19,8 +19,8 @@ from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 logger = logging.getLogger(__name__)
 
-ANSWER_LIMIT_S = 30.0
-"""The time limit for an answer; both nodes may just be starting."""
+RESPONSE_LIMIT_S = 30.0
+"""The time limit for a response; both nodes may just be starting."""
 RETRY = Backoff(initial_s=0.1, max_s=1.0)
 PIPE_BYTES = 1 << 20
 """The size of one piece that `ctr` sends to containerd. On a busy machine each wait for the other side takes long."""
@@ -29,7 +29,7 @@ PIPE_BYTES = 1 << 20
 async def take_over_images(source: Path, target: Path, clock: Clock) -> None:
     """Copy images loaded into the containerd at `source` that the one at `target` lacks. Failures are logged."""
     try:
-        wanted = loaded(*await within(clock, ANSWER_LIMIT_S, _listed(source, clock)))
+        wanted = loaded(*await within(clock, RESPONSE_LIMIT_S, _listed(source, clock)))
         present = set((await ctr(target, "images", "ls", "-q")).split())
         if missing := [name for name in wanted if name not in present]:
             await _copy_each(source, target, missing)

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from http import HTTPStatus
 
 from kajitori.kit.exposition import Family, Sample
-from kajitori.kit.http_messages import Answer
+from kajitori.kit.http_messages import Response
 
 log = logging.getLogger(__name__)
 
@@ -38,7 +38,7 @@ class Health:
     def _checks(self, endpoint: str) -> Mapping[str, Check]:
         return {**self.live, **self.ready} if endpoint == "readyz" else self.live
 
-    async def answer(self, path: str, query: Mapping[str, Sequence[str]]) -> Answer | None:
+    async def respond(self, path: str, query: Mapping[str, Sequence[str]]) -> Response | None:
         """None when the path is not one of the health endpoints."""
         endpoint, slash, one = path.removeprefix("/").partition("/")
         if endpoint not in ENDPOINTS or (slash and not one):
@@ -55,7 +55,7 @@ class Health:
         if failures:
             log.warning("%s failed: %s", endpoint, "; ".join(f"{name}: {why}" for name, why in failures.items()))
         elif "verbose" not in query:
-            return Answer(b"ok", headers=_NO_GUESSING)
+            return Response(b"ok", headers=_NO_GUESSING)
         return _list(endpoint, checks, excluded, failures)
 
     def families(self) -> Iterator[Family]:
@@ -84,17 +84,17 @@ async def run_check(check: Check) -> str:
     return found if isinstance(found, str) else await found
 
 
-async def _alone(check: Check) -> Answer:
+async def _alone(check: Check) -> Response:
     if why := await run_check(check):
         return _failed(f"internal server error: {why}\n")
-    return Answer(b"ok")
+    return Response(b"ok")
 
 
-def _failed(text: str) -> Answer:
-    return Answer(text.encode(), status=HTTPStatus.INTERNAL_SERVER_ERROR, headers=_NO_GUESSING)
+def _failed(text: str) -> Response:
+    return Response(text.encode(), status=HTTPStatus.INTERNAL_SERVER_ERROR, headers=_NO_GUESSING)
 
 
-def _list(endpoint: str, checks: Mapping[str, Check], excluded: set[str], failures: Mapping[str, str]) -> Answer:
+def _list(endpoint: str, checks: Mapping[str, Check], excluded: set[str], failures: Mapping[str, str]) -> Response:
     lines = []
     for name in checks:
         if name in excluded:
@@ -106,4 +106,4 @@ def _list(endpoint: str, checks: Mapping[str, Check], excluded: set[str], failur
         lines.append(f"warn: some health checks cannot be excluded: no matches for {quoted}")
     lines.append(f"{endpoint} check {'failed' if failures else 'passed'}")
     text = "\n".join(lines) + "\n"
-    return _failed(text) if failures else Answer(text.encode(), headers=_NO_GUESSING)
+    return _failed(text) if failures else Response(text.encode(), headers=_NO_GUESSING)

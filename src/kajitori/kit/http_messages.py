@@ -45,7 +45,7 @@ class Failure(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Response:
     body: bytes
     content_type: str = "text/plain; charset=utf-8"
     status: HTTPStatus = HTTPStatus.OK
@@ -67,14 +67,14 @@ def head_of(status: HTTPStatus, headers: Mapping[str, str]) -> bytes:
     return encode_head(f"HTTP/1.1 {status.value} {status.phrase}", headers.items())
 
 
-async def send_answer(writer: asyncio.StreamWriter, answer: Answer) -> None:
+async def send_response(writer: asyncio.StreamWriter, response: Response) -> None:
     headers = {
-        "Content-Type": answer.content_type,
-        "Content-Length": str(len(answer.body)),
+        "Content-Type": response.content_type,
+        "Content-Length": str(len(response.body)),
         "Connection": "close",
-        **answer.headers,
+        **response.headers,
     }
-    writer.write(head_of(answer.status, headers) + answer.body)
+    writer.write(head_of(response.status, headers) + response.body)
     await writer.drain()
 
 

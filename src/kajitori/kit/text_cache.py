@@ -15,9 +15,9 @@ def text_cache(entries_max: int, length_max: int) -> Callable[[Callable[[str], T
         kept = lru_cache(maxsize=entries_max)(function)
 
         @wraps(function)
-        def answer(text: str) -> T:
+        def respond(text: str) -> T:
             return kept(text) if len(text) <= length_max else function(text)
 
-        return answer
+        return respond
 
     return decorate

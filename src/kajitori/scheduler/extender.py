@@ -1,6 +1,6 @@
 """Upstream's scheduler extenders: programs that take part in decisions over HTTP.
 
-They are asked after the plugins, once for all nodes that are left. Their answers are applied to the cluster as it is
+They are asked after the plugins, once for all nodes that are left. Their responses are applied to the cluster as it is
 when they arrive.
 """
 
@@ -77,25 +77,25 @@ class Extender:
 
     async def filter(self, pod: PodView, opinions: ExtenderResults, handle: Handle) -> None:
         """Leaves in `opinions` only the nodes that this extender accepts too. Raises ExtenderFailed."""
-        answer = await self._ask(self.settings.filter_verb, self._about_nodes(pod, opinions.kept, handle))
-        if answer.get("error"):
-            raise ExtenderFailed(str(answer["error"]))
-        kept = answer.get("nodenames")
+        response = await self._ask(self.settings.filter_verb, self._about_nodes(pod, opinions.kept, handle))
+        if response.get("error"):
+            raise ExtenderFailed(str(response["error"]))
+        kept = response.get("nodenames")
         if kept is None:
-            kept = [node["metadata"]["name"] for node in (answer.get("nodes") or {}).get("items") or ()]
+            kept = [node["metadata"]["name"] for node in (response.get("nodes") or {}).get("items") or ()]
         if unknown := sorted(set(kept) - set(opinions.kept)):
             raise ExtenderFailed(
                 f'extender "{self.settings.access.server}" claims a filtered node "{unknown[0]}" '
                 "which is not found in the input node list"
             )
         opinions.kept = list(kept)
-        opinions.rejected |= answer.get("failednodes") or {}
-        opinions.hopeless |= answer.get("failedandunresolvablenodes") or {}
+        opinions.rejected |= response.get("failednodes") or {}
+        opinions.hopeless |= response.get("failedandunresolvablenodes") or {}
 
     async def prioritize(self, pod: PodView, nodes: Sequence[str], handle: Handle) -> dict[str, float]:
         """Weighted scores on the scale of the plugins. Raises ExtenderFailed."""
-        answer = await self._send(self.settings.prioritize_verb, self._about_nodes(pod, nodes, handle))
-        scores = (_lower(each) for each in answer or ())
+        response = await self._send(self.settings.prioritize_verb, self._about_nodes(pod, nodes, handle))
+        scores = (_lower(each) for each in response or ())
         factor = self.settings.weight * SCORE_MAX / EXTENDER_SCORE_MAX
         return {each["host"]: each["score"] * factor for each in scores}
 
@@ -112,9 +112,9 @@ class Extender:
                 node: {"Pods": [victim.document for victim in pods], "NumPDBViolations": violations}
                 for node, (pods, violations) in victims.items()
             }
-        answer = await self._ask(self.settings.preempt_verb, question)
+        response = await self._ask(self.settings.preempt_verb, question)
         found: dict[str, tuple[list[str], int]] = {}
-        for node, each in (answer.get("nodenametometavictims") or {}).items():
+        for node, each in (response.get("nodenametometavictims") or {}).items():
             chosen = _lower(each)
             uids = [_lower(victim)["uid"] for victim in chosen.get("pods") or ()]
             if uids:
@@ -126,9 +126,9 @@ class Extender:
     async def bind(self, pod: PodView, node: str) -> None:
         """Raises ExtenderFailed."""
         question = {"PodName": pod.name, "PodNamespace": pod.namespace, "PodUID": pod.uid, "Node": node}
-        answer = await self._ask(self.settings.bind_verb, question)
-        if answer.get("error"):
-            raise ExtenderFailed(str(answer["error"]))
+        response = await self._ask(self.settings.bind_verb, question)
+        if response.get("error"):
+            raise ExtenderFailed(str(response["error"]))
 
     def _about_nodes(self, pod: PodView, names: Sequence[str], handle: Handle) -> Object:
         if self.settings.knows_nodes:
@@ -138,17 +138,17 @@ class Extender:
         return {"Pod": pod.document, "Nodes": {"metadata": {}, "items": nodes}, "NodeNames": None}
 
     async def _ask(self, verb: str, question: Object) -> Object:
-        answer = await self._send(verb, question)
-        return _lower(answer) if isinstance(answer, dict) else {}
+        response = await self._send(verb, question)
+        return _lower(response) if isinstance(response, dict) else {}
 
     async def _send(self, verb: str, question: Object) -> Any:
         server = self.settings.access.server
         headers = {"Content-Type": "application/json"}
         try:
-            answer = await self._wire.request("POST", f"/{verb.lstrip('/')}", orjson.dumps(question), headers)
-            if answer.status != 200:
-                raise ExtenderFailed(f"failed {verb} with extender at URL {server}, code {answer.status}")
-            return orjson.loads(answer.body)
+            response = await self._wire.request("POST", f"/{verb.lstrip('/')}", orjson.dumps(question), headers)
+            if response.status != 200:
+                raise ExtenderFailed(f"failed {verb} with extender at URL {server}, code {response.status}")
+            return orjson.loads(response.body)
         except Disconnected as error:
             raise ExtenderFailed(f'extender "{server}": {error}') from error
         except orjson.JSONDecodeError as error:

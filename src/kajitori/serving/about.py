@@ -8,7 +8,7 @@ from kajitori.api.errors import NotAcceptable
 from kajitori.api.times import timestamp
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.kit.clock import Clock
-from kajitori.kit.http_messages import Answer
+from kajitori.kit.http_messages import Response
 from kajitori.kit.media_types import alternatives_of
 from kajitori.kit.version import GO_VERSION
 
@@ -32,7 +32,7 @@ class About:
         self._flags = dict(flag.removeprefix("--").partition("=")[::2] for flag in sorted(flags))
         self._paths = sorted({*paths, STATUS, FLAGS})
 
-    def answer(self, path: str, accept: str) -> tuple[Answer, str] | None:
+    def page(self, path: str, accept: str) -> tuple[Response, str] | None:
         """The page and a warning, or ""; None for other paths. Raises NotAcceptable."""
         if path == STATUS:
             return self._shown("Statusz", accept, self._status, self._status_text)
@@ -69,12 +69,12 @@ class About:
 
     def _shown(
         self, kind: str, accept: str, document: Callable[[], Mapping[str, Any]], text: Callable[[], list[str]]
-    ) -> tuple[Answer, str]:
+    ) -> tuple[Response, str]:
         """The page as text for people, or as an object, depending on the Accept header."""
         for media, parameters in alternatives_of(accept or "*/*"):
             if media in ("*/*", "text/*", "text/plain"):
                 lines = [f"\n{self._name} {kind.lower()}", _FOR_PEOPLE, *text()]
-                return Answer(("\n".join(lines) + "\n").encode()), ""
+                return Response(("\n".join(lines) + "\n").encode()), ""
             version = parameters.get("v", "")
             asks = (parameters.get("g"), parameters.get("as")) == (_GROUP, kind)
             if media in ("application/json", "application/yaml") and asks and version in _VERSIONS:
@@ -87,7 +87,7 @@ class About:
                 body = dump_yaml(shown) if media == "application/yaml" else json.dumps(shown).encode()
                 old = f"This version of the {kind.lower()} endpoint is deprecated. Please use a newer version."
                 form = f"{media};g={_GROUP};v={version};as={kind}"
-                return Answer(body, form), "" if version == _VERSIONS[0] else old
+                return Response(body, form), "" if version == _VERSIONS[0] else old
         raise NotAcceptable(
             "only the following media types are accepted: application/json, application/yaml, text/plain", None
         )

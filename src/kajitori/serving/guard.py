@@ -12,7 +12,7 @@ from typing import Any
 from kajitori.api.errors import Forbidden, InternalError, StatusError, Unauthorized
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock
-from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.http_messages import Request, Response
 from kajitori.serving.reviews import Caller, Reviews, certified
 
 OPEN_PATHS = ("/healthz", "/readyz", "/livez")
@@ -26,7 +26,7 @@ class Guard:
         self._reviews = Reviews(client, clock)
         self._open_paths = open_paths
 
-    async def rejection(self, request: Request, certificate: Mapping[str, Any] | None) -> Answer | None:
+    async def rejection(self, request: Request, certificate: Mapping[str, Any] | None) -> Response | None:
         """None when the request may proceed; `certificate` is what `getpeercert` gives."""
         try:
             await self._admit(request, certificate)
@@ -65,7 +65,7 @@ class Guard:
         return caller
 
 
-def rejected(error: StatusError) -> Answer:
+def rejected(error: StatusError) -> Response:
     """The error in the form in which the API server sends it."""
     body = json.dumps(error.status()).encode()
-    return Answer(body, "application/json", HTTPStatus(error.status_code), {"X-Content-Type-Options": "nosniff"})
+    return Response(body, "application/json", HTTPStatus(error.status_code), {"X-Content-Type-Options": "nosniff"})

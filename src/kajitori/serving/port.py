@@ -19,14 +19,14 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Metrics, exposed
 from kajitori.kit.health import Health
-from kajitori.kit.http_messages import Answer, Request, read_request, send_answer
+from kajitori.kit.http_messages import Request, Response, read_request, send_response
 from kajitori.kit.http_parser import BadMessage
 from kajitori.serving.about import About
 from kajitori.serving.guard import Guard, rejected
 
 log = logging.getLogger(__name__)
 
-Page = Callable[[Request], Awaitable[Answer]]
+Page = Callable[[Request], Awaitable[Response]]
 
 TIMEOUT_S = 30.0
 """The limit for a whole request and its response, including the questions to the API server."""
@@ -97,35 +97,35 @@ class StatusPort:
         try:
             request = await read_request(reader)
         except BadMessage as error:
-            await send_answer(writer, Answer(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
+            await send_response(writer, Response(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
             return
         if request is not None:
             peer = writer.get_extra_info("ssl_object")
             rejection = await self._guard.rejection(request, peer and peer.getpeercert()) if self._guard else None
-            await send_answer(writer, rejection or await self.answer(request))
+            await send_response(writer, rejection or await self.respond(request))
 
-    async def answer(self, request: Request) -> Answer:
+    async def respond(self, request: Request) -> Response:
         """The response to a request that has been allowed."""
         accept = request.header("accept")
         if request.path == "/metrics":
-            return Answer(*self._metrics.exposed(accept))
+            return Response(*self._metrics.exposed(accept))
         if request.path == "/metrics/slis":
-            return Answer(*exposed((*process_metrics.families(), *self._health.families()), accept))
-        if self._about is not None and (answer := status_page(self._about, request)) is not None:
-            return answer
+            return Response(*exposed((*process_metrics.families(), *self._health.families()), accept))
+        if self._about is not None and (response := status_page(self._about, request)) is not None:
+            return response
         if (page := self._pages.get(request.path)) is not None:
             return await page(request)
-        found = await self._health.answer(request.path, request.query)
-        return found or Answer(b"404 page not found\n", status=HTTPStatus.NOT_FOUND)
+        found = await self._health.respond(request.path, request.query)
+        return found or Response(b"404 page not found\n", status=HTTPStatus.NOT_FOUND)
 
 
-def status_page(about: About, request: Request) -> Answer | None:
+def status_page(about: About, request: Request) -> Response | None:
     """The page that `about` has for this path; None for other paths."""
     try:
-        found = about.answer(request.path, request.header("accept"))
+        found = about.page(request.path, request.header("accept"))
     except StatusError as error:
         return rejected(error)
     if found is None:
         return None
-    answer, warning = found
-    return replace(answer, headers={"Warning": f'299 - "{warning}"'}) if warning else answer
+    response, warning = found
+    return replace(response, headers={"Warning": f'299 - "{warning}"'}) if warning else response

@@ -15,7 +15,7 @@ from typing import Any
 
 from kajitori.api.protobuf.wire import bytes_field, encoded_varint, number_field
 from kajitori.kit.clock import Clock
-from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.http_messages import Request, Response
 from kajitori.kit.numbers import unsigned
 
 PREFIX = "/debug/pprof"
@@ -43,40 +43,40 @@ class Profiles:
         self._clock = clock
         self._busy = False
 
-    def pages(self) -> Mapping[str, Callable[[Request], Awaitable[Answer]]]:
+    def pages(self) -> Mapping[str, Callable[[Request], Awaitable[Response]]]:
         """The pages of a status port, by path."""
 
-        async def page(request: Request) -> Answer:
-            return await self.answer(request.path, request.query)
+        async def page(request: Request) -> Response:
+            return await self.respond(request.path, request.query)
 
         return {PREFIX + path: page for path in ("", "/", "/cmdline", "/goroutine", "/profile")}
 
-    async def answer(self, path: str, query: Mapping[str, Sequence[str]]) -> Answer:
+    async def respond(self, path: str, query: Mapping[str, Sequence[str]]) -> Response:
         """`path` begins with PREFIX."""
         match path.removeprefix(PREFIX).strip("/"):
             case "":
-                return Answer(_INDEX.encode(), "text/html; charset=utf-8")
+                return Response(_INDEX.encode(), "text/html; charset=utf-8")
             case "cmdline":
-                return Answer(b"\0".join(word.encode(errors="replace") for word in sys.orig_argv))
+                return Response(b"\0".join(word.encode(errors="replace") for word in sys.orig_argv))
             case "goroutine":
                 stacks = Counter(_stack_of(task) for task in asyncio.all_tasks())
                 if (query.get("debug") or ["0"])[-1] not in ("", "0"):
-                    return Answer("\n".join(_format_stacks(stacks)).encode())
+                    return Response("\n".join(_format_stacks(stacks)).encode())
                 return _download(
                     "goroutine", encoded({stack: (n,) for stack, n in stacks.items()}, ("goroutine/count",))
                 )
             case "profile":
                 return await self._profile((query.get("seconds") or [""])[-1])
-        return Answer(b"Unknown profile\n", status=HTTPStatus.NOT_FOUND)
+        return Response(b"Unknown profile\n", status=HTTPStatus.NOT_FOUND)
 
-    async def _profile(self, asked: str) -> Answer:
+    async def _profile(self, asked: str) -> Response:
         seconds = unsigned(asked) or SECONDS
         if seconds > SECONDS_MAX:
             message = f"the duration of a profile must not exceed {SECONDS_MAX} seconds\n"
-            return Answer(message.encode(), status=HTTPStatus.BAD_REQUEST)
+            return Response(message.encode(), status=HTTPStatus.BAD_REQUEST)
         if self._busy:
             message = "Could not enable CPU profiling: cpu profiling already in use\n"
-            return Answer(message.encode(), status=HTTPStatus.INTERNAL_SERVER_ERROR)
+            return Response(message.encode(), status=HTTPStatus.INTERNAL_SERVER_ERROR)
         self._busy, sampler = True, _Sampler()
         try:
             await self._clock.sleep(seconds)
@@ -146,9 +146,9 @@ def _format_stacks(stacks: Mapping[Stack, int]) -> Iterator[str]:
         yield ""
 
 
-def _download(name: str, body: bytes) -> Answer:
+def _download(name: str, body: bytes) -> Response:
     headers = {"Content-Disposition": f'attachment; filename="{name}"', "X-Content-Type-Options": "nosniff"}
-    return Answer(body, "application/octet-stream", headers=headers)
+    return Response(body, "application/octet-stream", headers=headers)
 
 
 def encoded(samples: Mapping[Stack, tuple[int, ...]], types: Sequence[str], seconds: int = 0, period: int = 1) -> bytes:

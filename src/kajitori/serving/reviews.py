@@ -22,7 +22,7 @@ from kajitori.kit.clock import Clock
 T = TypeVar("T")
 
 MASTERS = "system:masters"
-ANSWERS_MAX = 1024
+RESPONSES_MAX = 1024
 """Cached responses; the oldest are evicted."""
 
 
@@ -58,8 +58,8 @@ def certified(certificate: Mapping[str, Any] | None) -> Caller | None:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class AnswerLives:
-    """How long answers are cached: the owner of a token, a permission, a rejection."""
+class ResponseLives:
+    """How long responses are cached: the owner of a token, a permission, a rejection."""
 
     known_s: float = 10.0
     allowed_s: float = 10.0
@@ -69,12 +69,12 @@ class AnswerLives:
 class Reviews:
     """Both methods raise StatusError or Disconnected when the API server cannot be asked."""
 
-    def __init__(self, client: Client, clock: Clock, lives: AnswerLives | None = None) -> None:
+    def __init__(self, client: Client, clock: Clock, lives: ResponseLives | None = None) -> None:
         self._client = client
         self._clock = clock
-        self._lives = lives or AnswerLives()
-        self._callers: _Answers[Caller | None] = _Answers()
-        self._verdicts: _Answers[bool] = _Answers()
+        self._lives = lives or ResponseLives()
+        self._callers: _Responses[Caller | None] = _Responses()
+        self._verdicts: _Responses[bool] = _Responses()
 
     async def bearer(self, token: str) -> Caller | None:
         """The owner of this token; None if it is invalid."""
@@ -107,12 +107,12 @@ def _caller(user: Object) -> Caller:
     return Caller(user.get("username") or "", groups, user.get("uid") or "", user.get("extra") or {})
 
 
-class _Answers(Generic[T]):
+class _Responses(Generic[T]):
     """Cached answers, each with its own expiry. `get` returns the value in a tuple, as it may itself be None; None
     alone means that nothing is cached."""
 
     def __init__(self) -> None:
-        self._kept: BoundedCache[str, tuple[T, float]] = BoundedCache(ANSWERS_MAX)
+        self._kept: BoundedCache[str, tuple[T, float]] = BoundedCache(RESPONSES_MAX)
 
     def get(self, key: str, now_s: float) -> tuple[T] | None:
         found = self._kept.get(key)

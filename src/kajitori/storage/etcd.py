@@ -176,8 +176,8 @@ class EtcdStorage:
             return False
         put = pb.RequestOp(request_put=pb.PutRequest(key=key))
         request = pb.TxnRequest(compare=[_is_at(key, last)], success=[put])
-        answer = await self.calls.send("KV/Txn", request, pb.TxnResponse.FromString)
-        return bool(answer.succeeded)
+        response = await self.calls.send("KV/Txn", request, pb.TxnResponse.FromString)
+        return bool(response.succeeded)
 
     async def size_bytes(self) -> int:
         status = await self.calls.ask("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse.FromString)

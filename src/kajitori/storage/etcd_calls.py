@@ -36,7 +36,7 @@ SOON_S = 1.5
 and each further try waits twice as long, so that a slow cluster is not overloaded with retries."""
 FILES_CHECK_S = 5.0
 """How often a client in use checks whether its certificates have changed."""
-HOME_LOOK_S, HOME_ANSWER_S = 2.0, 1.0
+HOME_LOOK_S, HOME_RESPONSE_S = 2.0, 1.0
 # A member that has lost the others ends the watch instead of falling silent.
 _WITH_LEADER = (("hasleader", "true"),)
 # gRPC's errors for a request that etcd did not carry out: it rejected the caller, or the request was never sent.
@@ -64,7 +64,7 @@ class MemberChanged(Exception):
 
 
 class Calls:
-    """`newest` is the highest revision in any answer so far."""
+    """`newest` is the highest revision in any response so far."""
 
     def __init__(self, address: EtcdAddress, clock: Clock) -> None:
         self.members = Members(address)
@@ -89,11 +89,11 @@ class Calls:
         await self._chosen()
         if self.closed is not None:
             raise self.closed
-        answer = await self.translated(
+        reply = await self.translated(
             self.members.call(f"/etcdserverpb.{method}", request, response, timeout_s), getattr(request, "revision", 0)
         )
-        self.newest = max(self.newest, answer.header.revision)  # type: ignore[attr-defined]
-        return answer
+        self.newest = max(self.newest, reply.header.revision)  # type: ignore[attr-defined]
+        return reply
 
     async def ask(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
@@ -192,7 +192,7 @@ class Calls:
             self._ending = asyncio.gather(*(channel.close(grace=CALL_TIMEOUT_S) for channel in earlier))
 
     def leave(self, member: str) -> None:
-        """Use another member from now on, also for the streams, until the first one answers again."""
+        """Use another member from now on, also for the streams, until the first one responds again."""
         if member != self.members.chosen:
             self._move_streams(member)
         elif len(self.members.all) > 1 and self._choosing is None:
@@ -224,7 +224,7 @@ class Calls:
             with suppress(grpc.aio.AioRpcError):
                 home = self.members.all[0]
                 await self.members.call_to(
-                    home, "/etcdserverpb.KV/Range", request, pb.RangeResponse.FromString, HOME_ANSWER_S
+                    home, "/etcdserverpb.KV/Range", request, pb.RangeResponse.FromString, HOME_RESPONSE_S
                 )
                 self.members.return_home()
 

@@ -43,7 +43,7 @@ class MemberStatus:
     version: str = ""
 
     @property
-    def answers(self) -> bool:
+    def responds(self) -> bool:
         """Whether the member lives, perhaps with a fault."""
         return self.size_bytes > 0
 
@@ -58,8 +58,8 @@ class EtcdCluster:
     async def own(self) -> Member | None:
         """The member that requests go to first; None if the cluster no longer has it."""
         home = self._calls.members.all[0]
-        answer = await self._direct(home, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, STATUS_LIMIT_S)
-        return next((member for member in await self.members() if member.id == answer.header.member_id), None)
+        response = await self._direct(home, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, STATUS_LIMIT_S)
+        return next((member for member in await self.members() if member.id == response.header.member_id), None)
 
     async def add_learner(self, peer_url: str) -> Member:
         """Raises StorageError, among others while another member is still learning."""
@@ -72,7 +72,7 @@ class EtcdCluster:
         await self._change("Promote", pb.MemberIdRequest(ID=member.id))
 
     async def remove(self, member: Member) -> None:
-        """A member that removes itself may stop before it answers."""
+        """A member that removes itself may stop before it responds."""
         request = pb.MemberIdRequest(ID=member.id)
         try:
             await self._calls.send("Cluster/MemberRemove", request, _READ_MEMBERS)
@@ -115,8 +115,8 @@ class EtcdCluster:
         return bool(full)
 
     async def _change(self, verb: str, request: Any) -> tuple[Member, ...]:
-        answer = await self._calls.ask(f"Cluster/Member{verb}", request, _READ_MEMBERS)
-        return tuple(map(_member, answer.members))
+        response = await self._calls.ask(f"Cluster/Member{verb}", request, _READ_MEMBERS)
+        return tuple(map(_member, response.members))
 
     async def _direct(self, place: str, method: str, request: Any, response: Any, limit_s: float) -> Any:
         """A call to one certain member. Raises AioRpcError."""

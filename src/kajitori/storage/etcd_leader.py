@@ -22,32 +22,32 @@ async def find_member(members: Members, clock: Clock, lost: str) -> str:
     """A member other than the lost one whose leader answers too; "" if nobody answers, or no leader stands in time."""
     until_s, patience_s = clock.monotonic() + FOUND_MAX_S, FIRST_S
     while True:
-        answers: dict[str, pb.StatusResponse] = {}
+        responses: dict[str, pb.StatusResponse] = {}
         asked = [asyncio.ensure_future(_ask(members, member, patience_s)) for member in members.all]
         try:
-            for answer in asyncio.as_completed(asked):
-                member, status = await answer
+            for response in asyncio.as_completed(asked):
+                member, status = await response
                 if status is not None:
-                    answers[member] = status
-                if found := choose(answers, len(asked), lost):
+                    responses[member] = status
+                if found := choose(responses, len(asked), lost):
                     return found
         finally:
             for each in asked:
                 each.cancel()
-        is_hopeless = patience_s >= LAST_S and not answers.keys() - {lost}
+        is_hopeless = patience_s >= LAST_S and not responses.keys() - {lost}
         if is_hopeless or clock.monotonic() >= until_s:
             return ""
         patience_s = min(2 * patience_s, LAST_S)
         await clock.sleep(AGAIN_S)
 
 
-def choose(answers: dict[str, pb.StatusResponse], count: int, lost: str) -> str:
+def choose(responses: dict[str, pb.StatusResponse], count: int, lost: str) -> str:
     """A member that follows a leader who has answered, and whom at least half of all `count` members follow."""
-    present = {status.header.member_id for status in answers.values()}
-    leaders = [status.leader for status in answers.values()]
+    present = {status.header.member_id for status in responses.values()}
+    leaders = [status.leader for status in responses.values()]
     usable = (
         member
-        for member, status in answers.items()
+        for member, status in responses.items()
         if member != lost and not status.isLearner
         if status.leader in present and 2 * leaders.count(status.leader) >= count
     )

@@ -76,9 +76,7 @@ class Writes:
             try:
                 transaction = self._transaction(condition, change, key, attempt)
                 left_s = until_s - self.clock.monotonic()
-                answer = await self.calls.send(
-                    "KV/Txn", transaction, pb.TxnResponse.FromString, min(patience_s, left_s)
-                )
+                reply = await self.calls.send("KV/Txn", transaction, pb.TxnResponse.FromString, min(patience_s, left_s))
             except OutcomeUnknown:
                 await self._settle(attempt, until_s)
                 if attempt.found:
@@ -100,9 +98,9 @@ class Writes:
                 continue
             finally:
                 self._open.discard(attempt)
-            if answer.succeeded:
-                return int(answer.header.revision), None
-            there, fence = (response.response_range.kvs for response in answer.responses)
+            if reply.succeeded:
+                return int(reply.header.revision), None
+            there, fence = (response.response_range.kvs for response in reply.responses)
             raised = fence[0].mod_revision if fence else ABSENT
             if raised == attempt.fence:
                 return ABSENT, there[0] if there else None
@@ -131,14 +129,14 @@ class Writes:
     async def _delete_when_full(
         self, condition: pb.Compare, change: pb.RequestOp, key: bytes
     ) -> tuple[Revision, pb.KeyValue | None]:
-        """Returns the same as `write`. A lost answer cannot be settled, so it raises OutcomeUnknown."""
+        """Returns the same as `write`. A lost response cannot be settled, so it raises OutcomeUnknown."""
         unmark = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=self._mark_key))
         read = pb.RequestOp(request_range=pb.RangeRequest(key=key))
         transaction = pb.TxnRequest(compare=[condition], success=[change, unmark], failure=[read])
-        answer = await self.calls.send("KV/Txn", transaction, pb.TxnResponse.FromString)
-        if answer.succeeded:
-            return int(answer.header.revision), None
-        return ABSENT, next(iter(answer.responses[0].response_range.kvs), None)
+        response = await self.calls.send("KV/Txn", transaction, pb.TxnResponse.FromString)
+        if response.succeeded:
+            return int(response.header.revision), None
+        return ABSENT, next(iter(response.responses[0].response_range.kvs), None)
 
     def _transaction(
         self, condition: pb.Compare | None, change: pb.RequestOp, key: bytes, attempt: _Attempt
@@ -169,8 +167,8 @@ class Writes:
         """Settle all attempts in flight."""
         attempts = {attempt.mark: attempt for attempt in self._open}
         read: Callable[[bytes], pb.PutResponse] = pb.PutResponse.FromString
-        answer = await self.calls.ask("KV/Put", pb.PutRequest(key=self._fence_key), read, SOON_S)
-        fence = answer.header.revision
+        response = await self.calls.ask("KV/Put", pb.PutRequest(key=self._fence_key), read, SOON_S)
+        fence = response.header.revision
         self._fence = max(self._fence, fence)
         last = await self.calls.range(pb.RangeRequest(key=self._mark_key, revision=fence), SOON_S)
         until = last.kvs[0].mod_revision if last.kvs else fence

@@ -7,7 +7,7 @@ StorageError
   FutureRevision  the asked-for revision does not exist yet
   CannotOpen  in use by another process, of another format, damaged
   Unavailable  the store cannot serve now (disk full, lost quorum); nothing was written
-    OutcomeUnknown  the store did not answer: the write may have been applied, or may yet be
+    OutcomeUnknown  the store did not respond: the write may have been applied, or may yet be
     Full        the store has reached its quota; deletions still succeed
   TooLarge    the store will never take a value of this size
 
@@ -64,7 +64,7 @@ class Unavailable(StorageError):
 
 
 class OutcomeUnknown(Unavailable):
-    """The store did not answer. The write may or may not have been applied; read the key to find out."""
+    """The store did not respond. The write may or may not have been applied; read the key to find out."""
 
 
 class Full(Unavailable):

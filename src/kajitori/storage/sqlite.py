@@ -44,7 +44,7 @@ from kajitori.storage.sqlite_writer import Commit, Compact, Outcome, Request, St
 # list while 3,000 a second come in. Older ones go after five minutes anyway (the API server asks for it).
 HISTORY_REVISIONS = 50_000
 # Requests that the writer has not answered yet; further callers wait their turn.
-UNANSWERED_MAX = 4_096
+PENDING_MAX = 4_096
 
 T = TypeVar("T")
 
@@ -73,8 +73,8 @@ class SqliteStorage:
         self._reading = ThreadPoolExecutor(1, thread_name_prefix="store-reader")
         self._writer = Writer(path, writer, self._publish, history_revisions, checkpoints)
         self._log = EventLog(self._writer.newest, self._older)
-        self._slots = asyncio.Semaphore(UNANSWERED_MAX)
-        self._unanswered: deque[asyncio.Future[Revision]] = deque()
+        self._slots = asyncio.Semaphore(PENDING_MAX)
+        self._pending: deque[asyncio.Future[Revision]] = deque()
         self._closed: Unavailable | None = None
         self._ended = False
         self._gathered: list[Request] = []
@@ -106,19 +106,19 @@ class SqliteStorage:
 
     async def commit_together(self, commits: Sequence[Commit]) -> list[Revision | StorageError]:
         """The result or the error of each commit, without a task for each. They are decided in order, one by one."""
-        answers: list[asyncio.Future[Revision]] = []
+        responses: list[asyncio.Future[Revision]] = []
         with suppress(Unavailable):  # the store is closed
             for commit in commits:
                 await self._acquire_slot()
-                answers.append(self._submit(commit))
+                responses.append(self._submit(commit))
         results: list[Revision | StorageError] = []
-        for answer in answers:
+        for response in responses:
             try:
-                results.append(await answer)
+                results.append(await response)
             except StorageError as error:
                 results.append(error)
         if self._closed is not None:
-            results += [self._closed] * (len(commits) - len(answers))
+            results += [self._closed] * (len(commits) - len(responses))
         return results
 
     def watch(self, prefix: Key, after: Revision) -> AsyncIterator[Event]:
@@ -216,12 +216,12 @@ class SqliteStorage:
             raise self._closed
 
     def _submit(self, request: Request) -> asyncio.Future[Revision]:
-        answer: asyncio.Future[Revision] = self._loop.create_future()
-        self._unanswered.append(answer)
+        response: asyncio.Future[Revision] = self._loop.create_future()
+        self._pending.append(response)
         if not self._gathered:
             self._loop.call_soon(self._hand_over)
         self._gathered.append(request)
-        return answer
+        return response
 
     def _hand_over(self) -> None:
         """Submit all requests of one turn of the event loop together, so that the writer wakes once and writes them as
@@ -233,9 +233,9 @@ class SqliteStorage:
     def _publish(self, outcomes: Sequence[Outcome]) -> None:
         """Runs in the writer's thread, and hands the outcomes over to the event loop's."""
         if not self._loop.is_closed():
-            self._loop.call_soon_threadsafe(self._answer, outcomes)
+            self._loop.call_soon_threadsafe(self._respond, outcomes)
 
-    def _answer(self, outcomes: Sequence[Outcome]) -> None:
+    def _respond(self, outcomes: Sequence[Outcome]) -> None:
         """Publishes the events first, so that a caller whose write has returned finds it in a watch and in the newest
         revision."""
         for outcome in outcomes:
@@ -243,13 +243,13 @@ class SqliteStorage:
                 self._log.append(outcome.event)
         for outcome in outcomes:
             self._slots.release()
-            answer = self._unanswered.popleft()
-            if answer.cancelled():
+            response = self._pending.popleft()
+            if response.cancelled():
                 continue
             if isinstance(outcome.result, StorageError):
-                answer.set_exception(outcome.result)
+                response.set_exception(outcome.result)
             else:
-                answer.set_result(outcome.result)
+                response.set_result(outcome.result)
 
 
 def _size_bytes(path: Path) -> int:

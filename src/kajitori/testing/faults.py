@@ -3,7 +3,7 @@
     wire = FaultyWire(ServerWire(plane.server, ADMIN), plane.virtual, random.Random(seed), Faults())
     client = WireClient(wire)
 
-Requests are slow, rejected, or carried out without an answer; watches lag, break off, and find that their revision has
+Requests are slow, rejected, or carried out without a response; watches lag, break off, and find that their revision has
 expired. All of this happens in real clusters: a client that reacts as the API conventions say reaches the right state.
 """
 
@@ -25,7 +25,7 @@ from kajitori.api.errors import (
     TooManyRequests,
 )
 from kajitori.client.interface import Disconnected
-from kajitori.client.wire import Answer, Wire
+from kajitori.client.wire import Wire, WireResponse
 from kajitori.kit.clock import Clock
 
 
@@ -37,8 +37,8 @@ class Faults:
     """Requests that are answered with an error and not carried out."""
     conflicts: float = 0.01
     """Changes that are rejected as if another client had been faster."""
-    unanswered: float = 0.01
-    """Requests that are carried out, but whose connection breaks before the answer."""
+    lost_responses: float = 0.01
+    """Requests that are carried out, but whose connection breaks before the response."""
     slow_s: float = 0.5
     late: float = 0.1
     """Events before which a watch stalls for up to `late_s`."""
@@ -82,18 +82,18 @@ class FaultyWire:
     def address(self) -> object:
         return self._wire.address
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         self._asked(Asked(self._clock.now(), method, target))
         await self._wait(self.faults.slow_s)
         if self._happens(self.faults.rejected):
-            return _answer(self._rng.choice(_REJECTIONS)("injected fault"))
+            return _respond(self._rng.choice(_REJECTIONS)("injected fault"))
         if method in _CHANGES and self._happens(self.faults.conflicts):
-            return _answer(Conflict("the object has been modified"))
-        answer = await self._wire.request(method, target, body, headers)
+            return _respond(Conflict("the object has been modified"))
+        response = await self._wire.request(method, target, body, headers)
         await self._wait(self.faults.slow_s)
-        if self._happens(self.faults.unanswered):
+        if self._happens(self.faults.lost_responses):
             raise Disconnected(f"{self.address} closed the connection before it responded")
-        return answer
+        return response
 
     @asynccontextmanager
     async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
@@ -101,7 +101,7 @@ class FaultyWire:
         if self._happens(self.faults.rejected):
             raise Disconnected(f"{self.address} cannot be reached")
         if self._happens(self.faults.forgotten):
-            yield Expired.code, _once(_answer(Expired("too old resource version")).body)
+            yield Expired.code, _once(_respond(Expired("too old resource version")).body)
             return
         async with self._wire.stream(target) as (status, pieces):
             yield status, self._lagging(pieces)
@@ -127,8 +127,8 @@ class FaultyWire:
         return share > 0 and self._rng.random() < share
 
 
-def _answer(error: StatusError) -> Answer:
-    return Answer(error.code, {"content-type": "application/json"}, orjson.dumps(error.status()))
+def _respond(error: StatusError) -> WireResponse:
+    return WireResponse(error.code, {"content-type": "application/json"}, orjson.dumps(error.status()))
 
 
 async def _once(piece: bytes) -> AsyncIterator[bytes]:

@@ -80,13 +80,13 @@ class ClusterPool:
             flags = for_test_cluster([apiserver] if isinstance(apiserver, str) else apiserver)
         except (BadConfiguration, CommandError) as error:
             raise ValueError(str(error)) from None
-        answer = self._ask(nodes=nodes, apiserver=flags)
-        kubeconfig = Path(answer["kubeconfig"])
+        response = self._ask(nodes=nodes, apiserver=flags)
+        kubeconfig = Path(response["kubeconfig"])
         try:
-            with closing(Cluster(kubeconfig, answer["pid"])) as found:
+            with closing(Cluster(kubeconfig, response["pid"])) as found:
                 yield found
         finally:
-            _end(answer["pid"])
+            _end(response["pid"])
             # The kubeconfig stays until the pool ends: without it, a client that outlives its test would fall back
             # to a mounted service account.
             shutil.rmtree(kubeconfig.parent / CACHE, ignore_errors=True)
@@ -98,16 +98,16 @@ class ClusterPool:
             self._count += 1
             process.stdin.write(json.dumps({"id": self._count, **request}).encode() + b"\n")
             process.stdin.flush()
-            answer = self._answer()
-            while answer.get("id", self._count) != self._count:  # nobody waits any more: a timeout ended that test
-                _end(answer.get("pid"))
-                answer = self._answer()
-        if why := answer.get("error"):
+            response = self._respond()
+            while response.get("id", self._count) != self._count:  # nobody waits any more: a timeout ended that test
+                _end(response.get("pid"))
+                response = self._respond()
+        if why := response.get("error"):
             errors = (self._folder / "fork-server.err").read_text().strip().splitlines()
             raise RuntimeError(f"cannot create a cluster: {'; '.join([why, *errors[-1:]])}")
-        return answer
+        return response
 
-    def _answer(self) -> dict[str, Any]:
+    def _respond(self) -> dict[str, Any]:
         assert self._process.stdout is not None
         line = self._process.stdout.readline()
         found: dict[str, Any] = json.loads(line) if line else {"error": "its process exited"}

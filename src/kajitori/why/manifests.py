@@ -166,12 +166,12 @@ def _claim_key(volume: Object) -> tuple[str, str]:
 async def _place(client: Client, workloads: Sequence[_Workload], budgets: Mapping[str, QuotaBudget]) -> None:
     asked = [{"pod": _for_trial(each), "replicas": each.admitted} for each in workloads]
     try:
-        answer = await Reader(client, []).ask_scheduler(workloads[0].explanation.namespace, {"workloads": asked})
+        response = await Reader(client, []).ask_scheduler(workloads[0].explanation.namespace, {"workloads": asked})
     except Forbidden:
         raise
     except StatusError as error:
         raise WhyError(f"the scheduler could not be asked: {without_scheduler(error)}") from error
-    for workload, placed in zip(workloads, answer["workloads"], strict=True):
+    for workload, placed in zip(workloads, response["workloads"], strict=True):
         result, fitting = workload.explanation, placed["fitting"]
         wanted = placed["replicas"] if workload.replicas is None else workload.replicas
         if workload.replicas is None:  # only the trial knows a DaemonSet's number of pods

@@ -124,7 +124,7 @@ async def _pending(pod: Object, reader: Reader, found: Explanation) -> None:
     condition = condition_of(pod, "PodScheduled") or {}
     reported = Cause("scheduling", condition.get("reason") or "Unschedulable", condition.get("message") or "")
     try:
-        answer = await reader.ask_scheduler(found.namespace, {"pod": found.name})
+        response = await reader.ask_scheduler(found.namespace, {"pod": found.name})
     except StatusError as error:
         reader.note(f"no details from the scheduler: {without_scheduler(error)}")
         if reported.message:
@@ -134,8 +134,8 @@ async def _pending(pod: Object, reader: Reader, found: Explanation) -> None:
             fix = f"check that the scheduler {scheduler!r} is running, or recreate the pod with another schedulerName"
             found.causes.append(Cause("scheduling", "NotAttempted", "no scheduler has reported on the pod", fix))
         return
-    now, last = answer["now"], answer["record"] or {}
-    if waiting := answer["waitingFor"]:
+    now, last = response["now"], response["record"] or {}
+    if waiting := response["waitingFor"]:
         plugin = f" ({waiting['plugin']})" if waiting["plugin"] else ""
         found.causes.append(Cause("scheduling", "Waiting", waiting["message"] + plugin))
     elif now and now["result"] != "scheduled":

@@ -72,10 +72,10 @@ class Reader:
 
     async def ask_scheduler(self, namespace: str, question: Object) -> Object:
         """Raises StatusError, also if the scheduler could not evaluate the question."""
-        answer = await self.post(EXPLANATION, namespace, question)
-        if "error" in answer:
-            raise StatusError(answer["error"])
-        return answer
+        response = await self.post(EXPLANATION, namespace, question)
+        if "error" in response:
+            raise StatusError(response["error"])
+        return response
 
     async def post(self, resource: Resource, namespace: str, body: Object, query: str = "") -> Object:
         """Raises StatusError."""
@@ -83,16 +83,16 @@ class Reader:
         path = f"{root}/namespaces/{quote(namespace, safe='')}/{resource.plural}{query}"
         code, _, text = await self.client.raw("POST", path, orjson.dumps(body), {"content-type": "application/json"})
         try:
-            answer: Object = orjson.loads(text)
+            response: Object = orjson.loads(text)
         except orjson.JSONDecodeError:
-            answer = {"message": text[:200].decode(errors="replace"), "reason": "NotFound" if code == 404 else ""}
+            response = {"message": text[:200].decode(errors="replace"), "reason": "NotFound" if code == 404 else ""}
         if code >= 300:
-            raise StatusError.from_status(answer)
-        return answer
+            raise StatusError.from_status(response)
+        return response
 
 
 def without_scheduler(error: StatusError) -> str:
-    """Why the scheduler's answer is missing."""
+    """Why the scheduler's response is missing."""
     if isinstance(error, NotFound) and not (error.details or {}).get("name"):
         return "this API server does not pass queries to the scheduler; it needs a current release of Kajitori"
     return error.message

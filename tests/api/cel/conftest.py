@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.api.cel import types
 from kajitori.api.cel.kubernetes import kubernetes_environment
-from kajitori.api.cel.library.authorizer import AUTHORIZER, Answer, Authorizer, Query
+from kajitori.api.cel.library.authorizer import AUTHORIZER, Authorizer, Query, Response
 from kajitori.api.cel.mutation import MUTATION_TYPES
 from kajitori.api.cel.program import Result, compile
 from kajitori.api.cel.values import NONE
@@ -23,13 +23,13 @@ ENVIRONMENT = kubernetes_environment(
     },
     *MUTATION_TYPES,
 )
-ANSWERS = {Query(verb="get", group="apps", resource="deployments"): Answer(True, "by rule")}
+RESPONSES = {Query(verb="get", group="apps", resource="deployments"): Response(True, "by rule")}
 VARIABLES = {
     "self": DOCUMENT,
     "ints": list(range(2000)),
     "text": "x",
     "maybe": NONE,
-    "authorizer": Authorizer(ANSWERS),
+    "authorizer": Authorizer(RESPONSES),
 }
 
 

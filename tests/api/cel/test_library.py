@@ -11,7 +11,7 @@ import pytest
 from kajitori.api.cel.errors import CompileError, EvaluationError
 from kajitori.api.cel.json_values import plain
 from kajitori.api.cel.kubernetes import kubernetes_environment
-from kajitori.api.cel.library.authorizer import AUTHORIZER, Answer, Answers, Authorizer, Query, decided
+from kajitori.api.cel.library.authorizer import AUTHORIZER, Authorizer, Query, Response, Responses, decided
 from kajitori.api.cel.mutation import MUTATION_TYPES, misnamed
 from kajitori.api.cel.program import compile
 
@@ -93,17 +93,17 @@ def test_authorizer_checks_run_between_evaluations() -> None:
         "authorizer.serviceAccount('n', 's').path('/b').check('x').errored()"
     )
     program = compile(source, kubernetes_environment({"authorizer": AUTHORIZER}))
-    answers: Answers = {}
+    responses: Responses = {}
     asked: list[Query] = []
 
-    async def ask(query: Query) -> Answer:
+    async def ask(query: Query) -> Response:
         asked.append(query)
-        return Answer(query.path == "/a", error="unreachable" if query.path == "/b" else "")
+        return Response(query.path == "/a", error="unreachable" if query.path == "/b" else "")
 
     def evaluate() -> Any:
-        return program.evaluate({"authorizer": Authorizer(answers)})
+        return program.evaluate({"authorizer": Authorizer(responses)})
 
-    assert asyncio.run(decided(evaluate, answers, ask)) is True
+    assert asyncio.run(decided(evaluate, responses, ask)) is True
     assert [(query.path, query.verb, query.service_account) for query in asked] == [
         ("/a", "get", None),
         ("/b", "x", ("n", "s")),

@@ -333,5 +333,5 @@ def test_metrics_of_nodes_and_pods_are_defined() -> None:
     name = "io.k8s.metrics.pkg.apis.metrics.v1beta1.PodMetrics"
     assert schemas[name]["x-kubernetes-group-version-kind"][0]["kind"] == "PodMetrics"
     assert {r.removeprefix("#/components/schemas/") for r in references(found)} <= set(schemas)
-    answer = found["paths"]["/apis/metrics.k8s.io/v1beta1/pods"]["get"]["responses"]["200"]["content"]
-    assert answer["application/json"]["schema"]["$ref"].endswith(f"{name}List")
+    response = found["paths"]["/apis/metrics.k8s.io/v1beta1/pods"]["get"]["responses"]["200"]["content"]
+    assert response["application/json"]["schema"]["$ref"].endswith(f"{name}List")

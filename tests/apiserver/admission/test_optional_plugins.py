@@ -313,14 +313,14 @@ def test_always_deny_rejects_everything() -> None:
 
 
 class Judge:
-    """An image policy webhook that allows images of one registry, or does not answer."""
+    """An image policy webhook that allows images of one registry, or does not respond."""
 
-    def __init__(self, *, answers: bool = True) -> None:
+    def __init__(self, *, responses: bool = True) -> None:
         self.asked: list[dict[str, Any]] = []
-        self._answers = answers
+        self._responses = responses
 
     async def post(self, document: dict[str, Any]) -> dict[str, Any]:
-        if not self._answers:
+        if not self._responses:
             raise RemoteError("images.example refused")
         self.asked.append(document["spec"])
         bad = [c["image"] for c in document["spec"]["containers"] if not c["image"].startswith("own/")]
@@ -356,6 +356,6 @@ def test_image_policy_webhook_decides_and_is_cached() -> None:
 
 def test_image_policy_webhook_failure_denies_by_default() -> None:
     with pytest.raises(Forbidden, match=r"images\.example refused"):
-        judged(Judge(answers=False), "own/a")
-    noted = judged(Judge(answers=False), "own/a", default_allow=True)
+        judged(Judge(responses=False), "own/a")
+    noted = judged(Judge(responses=False), "own/a", default_allow=True)
     assert noted == {"imagepolicywebhook.image-policy.k8s.io/failed-open": "true"}

@@ -119,10 +119,12 @@ def run(scenario, seed=0):
     asyncio.run(main())
 
 
-def admitted(answers):
-    rejected = [answer for answer in answers if isinstance(answer, Exception)]
-    assert all(isinstance(answer, Forbidden) and "exceeded quota: q" in answer.message for answer in rejected), rejected
-    return len(answers) - len(rejected)
+def admitted(responses):
+    rejected = [response for response in responses if isinstance(response, Exception)]
+    assert all(isinstance(response, Forbidden) and "exceeded quota: q" in response.message for response in rejected), (
+        rejected
+    )
+    return len(responses) - len(rejected)
 
 
 @pytest.mark.parametrize("seed", range(15))
@@ -195,14 +197,14 @@ def test_claims_grow_through_both_servers_within_the_limit(seed):
             made["status"] = {"phase": "Bound"}
             await world.a.client.update(PERSISTENT_VOLUME_CLAIM, made, subresource="status")
         grow = {"spec": {"resources": {"requests": {"storage": "6Gi"}}}}
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             *(
                 server.client.patch(PERSISTENT_VOLUME_CLAIM, name, grow, "default")
                 for name, server in (("x", world.a), ("y", world.b))
             ),
             return_exceptions=True,
         )
-        assert admitted(answers) == 1, answers
+        assert admitted(responses) == 1, responses
 
     run(scenario, seed)
 

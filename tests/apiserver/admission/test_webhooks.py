@@ -22,7 +22,7 @@ from kajitori.kit.exposition import exposition
 from kajitori.testing.objects import FakeObjects
 from kajitori.testing.requests import ADMIN
 
-Answer = Callable[[dict[str, Any]], dict[str, Any]]
+Response = Callable[[dict[str, Any]], dict[str, Any]]
 RULE = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"], "scope": "*"}
 
 
@@ -40,10 +40,10 @@ class World:
         self.timeouts: list[float] = []
         self.versions: list[str] = []
         self.asked: list[str] = []
-        self._answers: dict[str, Answer] = {}
+        self._responses: dict[str, Response] = {}
 
-    def webhook(self, name: str, answer: Answer, *, mutating: bool = False, **fields: Any) -> None:
-        self._answers[name] = answer
+    def webhook(self, name: str, response: Response, *, mutating: bool = False, **fields: Any) -> None:
+        self._responses[name] = response
         webhook = {
             "name": name,
             "rules": [RULE],
@@ -60,7 +60,7 @@ class World:
         self.asked.append(name)
         self.timeouts.append(timeout_s)
         self.versions.append(review["apiVersion"])
-        response = {"uid": review["request"]["uid"], **self._answers[name](review["request"])}
+        response = {"uid": review["request"]["uid"], **self._responses[name](review["request"])}
         return orjson.dumps({"kind": "AdmissionReview", "apiVersion": review["apiVersion"], "response": response})
 
     def admit(self, *, dry_run: bool = False, timeout: str = "", **data: str) -> AdmissionRequest:
@@ -86,7 +86,7 @@ def allow(request: dict[str, Any]) -> dict[str, Any]:
     return {"allowed": True}
 
 
-def set_stage(value: str) -> Answer:
+def set_stage(value: str) -> Response:
     return lambda request: patched({"op": "add", "path": "/data/stage", "value": value})
 
 
@@ -227,23 +227,23 @@ def test_a_rule_for_another_version_gets_that_version_and_may_change_it() -> Non
 
 
 def test_first_supported_review_version_is_used() -> None:
-    def answer(request: dict[str, Any]) -> dict[str, Any]:
+    def respond(request: dict[str, Any]) -> dict[str, Any]:
         return {**set_stage("x")(request), "uid": "another", "patchType": None}
 
     world = World()
-    world.webhook("a.example.com", answer, mutating=True, admissionReviewVersions=["v9", "v1beta1", "v1"])
+    world.webhook("a.example.com", respond, mutating=True, admissionReviewVersions=["v9", "v1beta1", "v1"])
     request = world.admit()
     assert world.versions == ["admission.k8s.io/v1beta1"]
     assert request.object is not None
     assert request.object["data"] == {"stage": "x"}
     world = World()
-    world.webhook("a.example.com", answer, mutating=True, admissionReviewVersions=["v9"])
+    world.webhook("a.example.com", respond, mutating=True, admissionReviewVersions=["v9"])
     with pytest.raises(InternalError, match="does not accept known AdmissionReview versions"):
         world.admit()
 
 
 @pytest.mark.parametrize(
-    ("answer", "mutating", "why"),
+    ("response", "mutating", "why"),
     [
         ({"uid": "other"}, True, 'expected response.uid="'),
         ({"patch": "W10="}, True, "webhook returned response.patch but not response.patchType"),
@@ -254,15 +254,15 @@ def test_first_supported_review_version_is_used() -> None:
         ({"patchType": "JSONPatch"}, False, "validating webhook may not return response.patchType"),
     ],
 )
-def test_malformed_responses_count_as_failures(answer: dict[str, Any], mutating: bool, why: str) -> None:
+def test_malformed_responses_count_as_failures(response: dict[str, Any], mutating: bool, why: str) -> None:
     world = World()
-    world.webhook("a.example.com", lambda _: {"allowed": True, **answer}, mutating=mutating)
+    world.webhook("a.example.com", lambda _: {"allowed": True, **response}, mutating=mutating)
     with pytest.raises(InternalError) as rejected:
         world.admit()
     assert rejected.value.message.startswith('Internal error occurred: failed calling webhook "a.example.com": ')
     assert why in rejected.value.message
     world = World()
-    world.webhook("a.example.com", lambda _: {"allowed": True, **answer}, mutating=mutating, failurePolicy="Ignore")
+    world.webhook("a.example.com", lambda _: {"allowed": True, **response}, mutating=mutating, failurePolicy="Ignore")
     request = world.admit()
     assert "a.example.com" in [value for key, value in request.annotations.items() if key.startswith("failed-open.")]
 

@@ -50,7 +50,7 @@ WHERE = {"name": "sample-api", "namespace": "wardle"}
 
 
 class Behind:
-    """The aggregated server. `requests` are those that it received; `reject` makes it answer 500 to everything."""
+    """The aggregated server. `requests` are those that it received; `reject` makes it respond 500 to everything."""
 
     def __init__(self, keys: pki_files.Pki, folder: Path) -> None:
         clock = SystemClock()
@@ -58,7 +58,7 @@ class Behind:
         self.reject = False
         self.storage = MemoryStorage()
         self.server = ApiServer(self.storage, Registry((core.NAMESPACE, FLUNDER)), clock)
-        self.http = HttpServer(self._answer, clock, Limits())
+        self.http = HttpServer(self._respond, clock, Limits())
         ca = pki.create_ca("wardle-ca", time.time())
         name = f"{WHERE['name']}.{WHERE['namespace']}.svc"
         pair = pki.issue_serving(ca, name, [name], time.time())
@@ -70,7 +70,7 @@ class Behind:
         self.bundle = base64.b64encode(ca.certificate).decode()
         self.port = 0
 
-    async def _answer(self, request: Request) -> Response:
+    async def _respond(self, request: Request) -> Response:
         self.requests.append(replace(request))  # a copy, because the pipeline removes the identity headers
         if self.reject:
             return Response(500, b"{}")
@@ -107,7 +107,7 @@ class World:
         sent = {"content-type": "application/json", **{k.replace("_", "-"): v for k, v in headers.items()}}
         content = orjson.dumps(body) if body is not None else b""
         request = Request(method, path, Query(query), sent, content, raw_path=path)
-        response = await self.server.answer(request, user or User("jane", ("system:masters",)))
+        response = await self.server.respond(request, user or User("jane", ("system:masters",)))
         whole = response.body or b"".join([piece async for piece in response.stream or _nothing()])
         return response.status, orjson.loads(whole) if whole.startswith(b"{") else whole
 
@@ -216,9 +216,9 @@ def test_unauthorized_request_is_rejected_before_proxying(tmp_path: Path) -> Non
         await w.register()
         await w.condition(NAME, "Passed")
         before = len(w.behind.requests)
-        status, answer = await w.ask("GET", FLUNDERS, None, User("jane", ("system:authenticated",)))
+        status, response = await w.ask("GET", FLUNDERS, None, User("jane", ("system:authenticated",)))
         assert status == 403
-        assert answer["message"].startswith('flunders.wardle.example.com is forbidden: User "jane" cannot list')
+        assert response["message"].startswith('flunders.wardle.example.com is forbidden: User "jane" cannot list')
         assert len(w.behind.requests) == before
 
     run(tmp_path, scenario)
@@ -425,11 +425,11 @@ def test_an_upgrade_is_passed_through_with_the_identity(tmp_path: Path) -> None:
         reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=client)
         headers = "Host: x\r\nConnection: Upgrade\r\nUpgrade: echo\r\nX-Remote-User: root\r\n"
         writer.write(f"GET {FLUNDERS}/f/attach HTTP/1.1\r\n{headers}\r\nping".encode())
-        answer = await asyncio.wait_for(reader.read(), 60)
+        response = await asyncio.wait_for(reader.read(), 60)
         writer.close()
         backend.close()
-        assert answer.startswith(b"HTTP/1.1 101 ")
-        assert answer.endswith(b"PING")
+        assert response.startswith(b"HTTP/1.1 101 ")
+        assert response.endswith(b"PING")
         (head,) = heads
         assert "x-remote-user: jane\r\nx-remote-group: system:masters\r\n" in head
         assert "root" not in head

@@ -105,7 +105,7 @@ async def ask(
     headers: Mapping[str, str] = {},
 ) -> Response:
     path, _, query = path.partition("?")
-    return await plane.server._pipeline.answer(
+    return await plane.server._pipeline.respond(
         Request(method, path, Query(query), dict(headers), body, raw_path=path), user
     )
 

@@ -88,13 +88,13 @@ class Reviews:
 
     def __init__(self) -> None:
         self.asked: list[dict[str, Any]] = []
-        self.answer: dict[str, Any] | None = None
+        self.response: dict[str, Any] | None = None
 
     async def post(self, document: dict[str, Any]) -> dict[str, Any]:
         self.asked.append(document)
         await asyncio.sleep(0)
-        if self.answer is not None:
-            return self.answer
+        if self.response is not None:
+            return self.response
         if document["spec"]["token"] == "down":
             raise RemoteError("down")
         if document["spec"]["token"] != "good":
@@ -147,7 +147,7 @@ def test_unreachable_webhook_rejects_and_is_retried() -> None:
 )
 def test_incomplete_webhook_response_authenticates_nobody(status: Any) -> None:
     reviews = Reviews()
-    reviews.answer = {"status": status}
+    reviews.response = {"status": status}
     tokens = WebhookTokens(reviews, ["me"], VirtualClock())
     found = None
     with contextlib.suppress(Unauthorized):
@@ -161,7 +161,7 @@ def test_audiences_of_a_webhooks_answer() -> None:
         tokens = WebhookTokens(reviews, ["me"], VirtualClock())
         assert await tokens.authenticate("good", ["vault"]) is None  # it named no audiences, so they are ours
         user = {"username": "jane"}
-        reviews.answer = {"status": {"authenticated": True, "user": user, "audiences": ["vault", "x"]}}
+        reviews.response = {"status": {"authenticated": True, "user": user, "audiences": ["vault", "x"]}}
         found = await tokens.authenticate("better", ["vault"])
         assert found is not None
         assert found[1] == ("vault",)

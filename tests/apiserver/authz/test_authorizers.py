@@ -55,9 +55,9 @@ def test_one_cached_decision_serves_all_names_and_keeps_them_apart() -> None:
         objects.put(rbac.CLUSTER_ROLE, role(name, resources=["pods"], **rule))
         objects.put(rbac.CLUSTER_ROLE_BINDING, binding(name, "ClusterRole", name, {"kind": "Group", "name": "dev"}))
     authorizer = RbacAuthorizer(objects)
-    answers = [authorizer.authorize(pods(name=name, path=f"/{name}")) for name in ("a", "c", "b", "", "a")]
-    assert [verdict is Verdict.ALLOW for verdict, _ in answers] == [True, False, True, False, True]
-    assert [reason.split('"')[1] for _, reason in answers if reason] == ["a", "b", "a"]
+    responses = [authorizer.authorize(pods(name=name, path=f"/{name}")) for name in ("a", "c", "b", "", "a")]
+    assert [verdict is Verdict.ALLOW for verdict, _ in responses] == [True, False, True, False, True]
+    assert [reason.split('"')[1] for _, reason in responses if reason] == ["a", "b", "a"]
     assert len(authorizer._remembered) == 1
 
 
@@ -233,20 +233,20 @@ def test_a_node_keeps_its_own_node_lease_and_pods() -> None:
     objects, authorizer = node_world()
     objects.put(core.POD, pod_using("elsewhere", "n2"))
 
-    def answer(verb: str, resource: str, group: str = "", **more: str) -> tuple[Verdict, str]:
+    def respond(verb: str, resource: str, group: str = "", **more: str) -> tuple[Verdict, str]:
         return authorizer.authorize(Attributes(NODE, verb, group, "v1", resource, **more))
 
-    assert answer("get", "nodes", name="n1")[0] is Verdict.ALLOW
-    assert answer("get", "nodes", name="n2")[0] is Verdict.NO_OPINION
-    assert answer("patch", "nodes", subresource="status", name="n1")[0] is Verdict.ALLOW
-    assert answer("watch", "pods", field_selector="spec.nodeName=n1")[0] is Verdict.ALLOW
-    assert answer("watch", "pods")[0] is Verdict.NO_OPINION
-    assert answer("get", "pods", namespace="default", name="elsewhere")[0] is Verdict.NO_OPINION
+    assert respond("get", "nodes", name="n1")[0] is Verdict.ALLOW
+    assert respond("get", "nodes", name="n2")[0] is Verdict.NO_OPINION
+    assert respond("patch", "nodes", subresource="status", name="n1")[0] is Verdict.ALLOW
+    assert respond("watch", "pods", field_selector="spec.nodeName=n1")[0] is Verdict.ALLOW
+    assert respond("watch", "pods")[0] is Verdict.NO_OPINION
+    assert respond("get", "pods", namespace="default", name="elsewhere")[0] is Verdict.NO_OPINION
     lease = {"group": "coordination.k8s.io", "namespace": "kube-node-lease"}
-    assert answer("update", "leases", name="n1", **lease)[0] is Verdict.ALLOW
-    assert answer("update", "leases", name="n2", **lease)[0] is Verdict.NO_OPINION
-    assert answer("list", "services")[0] is Verdict.ALLOW
-    reason = answer("get", "secrets", namespace="default", name="x")[1]
+    assert respond("update", "leases", name="n1", **lease)[0] is Verdict.ALLOW
+    assert respond("update", "leases", name="n2", **lease)[0] is Verdict.NO_OPINION
+    assert respond("list", "services")[0] is Verdict.ALLOW
+    reason = respond("get", "secrets", namespace="default", name="x")[1]
     assert reason == "no relationship found between node 'n1' and this object"
 
 

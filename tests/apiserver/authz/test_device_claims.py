@@ -35,8 +35,8 @@ async def grant(world, user, *rules):
 
 
 async def tell(world, user, **status):
-    answer = await world.ask(user, "PATCH", f"{GROUP}/resourceclaims/c/status", {"status": status}, patch=True)
-    return answer.status, orjson.loads(answer.body).get("message", "")
+    response = await world.ask(user, "PATCH", f"{GROUP}/resourceclaims/c/status", {"status": status}, patch=True)
+    return response.status, orjson.loads(response.body).get("message", "")
 
 
 def test_allocation_requires_the_binding_permission(tmp_path):
@@ -92,9 +92,9 @@ def test_admin_access_requires_the_namespace_label(tmp_path):
         wanted = claim("c", adminAccess=True)
         template = {"metadata": {"name": "t"}, "spec": {"spec": wanted["spec"]}}
         for plural, obj in (("resourceclaims", wanted), ("resourceclaimtemplates", template)):
-            answer = await world.ask("root", "POST", f"{GROUP}/{plural}", obj)
-            assert answer.status == 422
-            assert b"spec.devices.requests[0].adminAccess: Forbidden: admin access to devices requires" in answer.body
+            response = await world.ask("root", "POST", f"{GROUP}/{plural}", obj)
+            assert response.status == 422
+            assert b"spec.devices.requests[0].adminAccess: Forbidden: admin access to devices requires" in response.body
         labels = {"metadata": {"labels": {"resource.kubernetes.io/admin-access": "true"}}}
         assert (await world.ask("root", "PATCH", "/api/v1/namespaces/team", labels, patch=True)).status == 200
         await world.clock.settle()

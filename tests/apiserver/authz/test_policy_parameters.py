@@ -48,8 +48,8 @@ WRITES = "create,patch admissionregistration.k8s.io *"
 
 
 async def post(world, user, plural, obj):
-    answer = await world.ask(user, "POST", f"{GROUP}/{plural}", obj)
-    return answer.status, orjson.loads(answer.body).get("message", "")
+    response = await world.ask(user, "POST", f"{GROUP}/{plural}", obj)
+    return response.status, orjson.loads(response.body).get("message", "")
 
 
 def test_policy_with_secret_params_requires_read_permission(tmp_path):

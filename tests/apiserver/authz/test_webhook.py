@@ -20,7 +20,7 @@ PODS = Attributes(JANE, "list", "", "v1", "pods", "", "team", label_selector="a=
 
 
 class Server:
-    """Answers with a status; None means no answer."""
+    """Responds with a status; None means no response."""
 
     def __init__(self, status: dict[str, Any] | None) -> None:
         self.status = status

@@ -223,7 +223,7 @@ def test_a_server_whose_clock_is_behind_keeps_its_lease() -> None:
     in_time(scenario)
 
 
-def test_the_lease_is_renewed_as_soon_as_the_store_answers_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_lease_is_renewed_as_soon_as_the_store_responds_again(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(servers: Servers) -> None:
         await servers.start(A)
         change = servers.objects.change

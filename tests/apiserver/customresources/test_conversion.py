@@ -56,7 +56,7 @@ def definition(strategy: str = "Webhook", storage: str = "v1") -> dict[str, Any]
 
 
 class Webhook:
-    """Splits and joins host and port. `spoil` may change an answer; `questions` are the reviews that it received."""
+    """Splits and joins host and port. `spoil` may change a response; `questions` are the reviews that it received."""
 
     def __init__(self) -> None:
         self.questions: list[dict[str, Any]] = []

@@ -23,9 +23,9 @@ def ask(openapi: OpenApi, path: str, method: str = "GET", **headers: str) -> tup
     path, _, query = path.partition("?")
     lines = Headers({name.replace("_", "-"): value for name, value in headers.items()})
     context = RequestContext(Request(method, path, Query(query), lines, b""))
-    answer = openapi.answer(context)()
-    assert answer is not None
-    return answer, dict(answer.headers)
+    response = openapi.respond(context)()
+    assert response is not None
+    return response, dict(response.headers)
 
 
 def test_index_has_content_hashes_and_a_stale_hash_redirects(openapi: OpenApi) -> None:
@@ -66,8 +66,8 @@ def test_index_has_content_hashes_and_a_stale_hash_redirects(openapi: OpenApi) -
 def test_conditional_requests(openapi: OpenApi, method: str, headers: dict[str, str], status: int) -> None:
     tag = ask(openapi, APPS)[1]["ETag"]
     said = {name: value.replace("TAG", tag) for name, value in headers.items()}
-    answer, _ = ask(openapi, APPS, method, **said)
-    assert answer.status == status and bool(answer.body) == (status in (200, 416))
+    response, _ = ask(openapi, APPS, method, **said)
+    assert response.status == status and bool(response.body) == (status in (200, 416))
 
 
 @pytest.mark.parametrize(
@@ -75,8 +75,8 @@ def test_conditional_requests(openapi: OpenApi, method: str, headers: dict[str, 
 )
 def test_range_requests(openapi: OpenApi, wanted: str, part: tuple[int, int | None]) -> None:
     whole, _ = ask(openapi, APPS)
-    answer, headers = ask(openapi, APPS, range=wanted)
-    assert answer.status == 206 and answer.body == whole.body[part[0] : part[1]]
+    response, headers = ask(openapi, APPS, range=wanted)
+    assert response.status == 206 and response.body == whole.body[part[0] : part[1]]
     assert headers["Content-Range"].endswith(f"/{len(whole.body)}")
 
 
@@ -101,16 +101,16 @@ def test_most_preferred_media_type_is_served(header: str, form: str | None) -> N
 
 @pytest.mark.parametrize("path", ["/openapi/v3/nothing", "/openapi/v3/", f"{APPS}/"])
 def test_unknown_v3_document_returns_an_empty_404(openapi: OpenApi, path: str) -> None:
-    answer, _ = ask(openapi, path)
-    assert (answer.status, answer.body) == (404, b"")
+    response, _ = ask(openapi, path)
+    assert (response.status, response.body) == (404, b"")
 
 
 def test_version_2_has_no_paths_below_it(openapi: OpenApi) -> None:
     context = RequestContext(Request("GET", "/openapi/v2/", Query(), Headers(), b""))
-    assert openapi.answer(context)() is None
+    assert openapi.respond(context)() is None
 
 
 def test_v3_rejects_other_media_types(openapi: OpenApi) -> None:
-    answer, headers = ask(openapi, APPS, accept=PROTOBUF)
-    assert (answer.status, headers["Vary"]) == (406, "Accept")
+    response, headers = ask(openapi, APPS, accept=PROTOBUF)
+    assert (response.status, headers["Vary"]) == (406, "Accept")
     assert ask(openapi, APPS, accept="garbage")[0].body == b""

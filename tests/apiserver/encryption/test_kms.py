@@ -1,4 +1,4 @@
-"""KMS v2: a plugin keeps the key. Its answers and failures show in the store and in the server's health."""
+"""KMS v2: a plugin keeps the key. Its responses and failures show in the store and in the server's health."""
 
 import asyncio
 import hashlib
@@ -180,7 +180,7 @@ def test_plugin_errors_are_reported(tmp_path: Path, change: dict[str, str], why:
             setattr(w.plugin, name, value)
         asked = len(w.plugin.calls)
         assert await w.storage.health() == ""
-        assert len(w.plugin.calls) == asked  # the answer is valid for a while
+        assert len(w.plugin.calls) == asked  # the response is valid for a while
         await w.clock.advance(20)
         assert why in await w.storage.health()
 
@@ -306,11 +306,11 @@ async def serve(plugin: Plugin, place: str) -> grpc.aio.Server:
 
     methods = {
         name: grpc.unary_unary_rpc_method_handler(
-            answer,
+            response,
             request_deserializer=request.FromString,
             response_serializer=lambda message: message.SerializeToString(),
         )
-        for name, answer, request in (
+        for name, response, request in (
             ("Status", status, api.StatusRequest),
             ("Encrypt", encrypt, api.EncryptRequest),
             ("Decrypt", decrypt, api.DecryptRequest),

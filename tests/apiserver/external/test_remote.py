@@ -8,7 +8,7 @@ from pathlib import Path
 import orjson
 import pytest
 
-from kajitori.apiserver.external.remote import Answers, RemoteError, ReviewCaller
+from kajitori.apiserver.external.remote import RemoteError, Responses, ReviewCaller
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import SystemClock, VirtualClock
 
@@ -21,9 +21,9 @@ class Quick(SystemClock):
 
 
 @contextlib.asynccontextmanager
-async def server(*answers: tuple[int, bytes]) -> AsyncIterator[tuple[int, list[bytes]]]:
-    """Gives these answers one after another, and repeats the last one; records the requests."""
-    left, seen = list(answers), []
+async def server(*responses: tuple[int, bytes]) -> AsyncIterator[tuple[int, list[bytes]]]:
+    """Gives these responses one after another, and repeats the last one; records the requests."""
+    left, seen = list(responses), []
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.suppress(asyncio.IncompleteReadError, ConnectionError):
@@ -71,7 +71,7 @@ def test_a_review_goes_to_the_path_of_the_kubeconfig_with_its_credentials(tmp_pa
 
 
 @pytest.mark.parametrize(
-    ("answers", "asked", "works"),
+    ("responses", "asked", "works"),
     [
         ([(503, b""), (500, b""), (200, b"{}")], 3, True),
         ([(503, b"")], 3, False),
@@ -81,10 +81,10 @@ def test_a_review_goes_to_the_path_of_the_kubeconfig_with_its_credentials(tmp_pa
     ],
 )
 def test_transient_errors_are_retried(
-    tmp_path: Path, answers: list[tuple[int, bytes]], asked: int, works: bool
+    tmp_path: Path, responses: list[tuple[int, bytes]], asked: int, works: bool
 ) -> None:
     async def main() -> None:
-        async with server(*answers) as (port, seen):
+        async with server(*responses) as (port, seen):
             caller = ReviewCaller(kubeconfig(tmp_path, port), Quick())
             if works:
                 assert await caller.post({}) == {}
@@ -114,7 +114,7 @@ def test_invalid_kubeconfig_is_named_in_the_error(tmp_path: Path) -> None:
 def test_responses_are_bounded_and_a_cancelled_caller_does_not_affect_others() -> None:
     async def main() -> None:
         clock, asked = VirtualClock(), 0
-        answers: Answers[int] = Answers(clock, kept_max=2)
+        responses: Responses[int] = Responses(clock, kept_max=2)
 
         async def ask() -> tuple[int, float]:
             nonlocal asked
@@ -122,19 +122,19 @@ def test_responses_are_bounded_and_a_cancelled_caller_does_not_affect_others() -
             await clock.sleep(1)
             return asked, 60.0
 
-        first = asyncio.create_task(answers.of("q", ask))
-        second = asyncio.create_task(answers.of("q", ask))
+        first = asyncio.create_task(responses.of("q", ask))
+        second = asyncio.create_task(responses.of("q", ask))
         await clock.settle()
         first.cancel()
         await clock.advance(1)
         assert await second == 1
         for question in ("a", "b"):
-            task = asyncio.create_task(answers.of(question, ask))
+            task = asyncio.create_task(responses.of(question, ask))
             await clock.advance(1)
             await task
-        assert answers.known("q") is None
-        assert answers.known("b") == 3
+        assert responses.known("q") is None
+        assert responses.known("b") == 3
         await clock.advance(61)
-        assert answers.known("b") is None
+        assert responses.known("b") is None
 
     asyncio.run(main())

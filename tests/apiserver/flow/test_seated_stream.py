@@ -33,7 +33,7 @@ def play(monkeypatch):
             await server.objects.create(core.NAMESPACE, {"metadata": {"name": name}})
 
         def get(path="/api/v1/namespaces"):
-            return server.answer(Request("GET", path, Query(), {}, b""), ANONYMOUS)
+            return server.respond(Request("GET", path, Query(), {}, b""), ANONYMOUS)
 
         try:
             await scenario(get, clock)

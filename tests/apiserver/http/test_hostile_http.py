@@ -1,5 +1,5 @@
-"""Arbitrary bytes, split at arbitrary places, are sent to the HTTP protocol. They lead to a 4xx answer with a Status, a
-clean close, or a wait for more; never to an exception, and never to more memory than the limits allow."""
+"""Arbitrary bytes, split at arbitrary places, are sent to the HTTP protocol. They lead to a 4xx respond with a Status,
+a clean close, or a wait for more; never to an exception, and never to more memory than the limits allow."""
 
 import asyncio
 import json
@@ -58,7 +58,7 @@ class Transport(asyncio.Transport):
 
 
 class Server:
-    """The connection's server, with an application that answers with the request's own data."""
+    """The connection's server, with an application that responds with the request's own data."""
 
     draining = False
 
@@ -134,7 +134,7 @@ PARTS = st.sampled_from(
 @given(st.lists(st.one_of(PARTS, st.binary(max_size=40)), max_size=14))
 def test_any_input_gets_a_response_or_a_closed_connection(pieces):
     _, transport = fed(pieces)
-    for status, body in answers(bytes(transport.written)):
+    for status, body in responds(bytes(transport.written)):
         assert status in (100, 200) or 400 <= status < 500
         if status >= 400:
             found = json.loads(body)
@@ -152,10 +152,10 @@ def test_where_a_request_is_split_does_not_matter(body, cuts):
         at += size
     server, transport = fed([piece for piece in pieces if piece])
     assert [(request.path, request.body) for request in server.requests] == [("/a", body), ("/b", b"")]
-    assert list(answers(bytes(transport.written))) == [(200, body), (200, b"")]
+    assert list(responds(bytes(transport.written))) == [(200, body), (200, b"")]
 
 
-def answers(wire):
+def responds(wire):
     """The status and body of each complete answer."""
     while wire:
         head, _, wire = wire.partition(b"\r\n\r\n")
@@ -186,7 +186,7 @@ UPGRADE = b"PUT / HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n"
 )
 def test_oversized_or_ambiguous_requests_are_rejected(pieces, status):
     server, transport = fed(pieces)
-    assert [found for found, _ in answers(bytes(transport.written))] == [status]
+    assert [found for found, _ in responds(bytes(transport.written))] == [status]
     assert transport.over and not server.requests
 
 
@@ -199,7 +199,7 @@ def test_oversized_or_ambiguous_requests_are_rejected(pieces, status):
 )
 def test_slow_client_gets_a_timeout_response(sent, after_s):
     _, transport = fed([sent], after_s=after_s)
-    assert [status for status, _ in answers(bytes(transport.written))] == [408] and transport.over
+    assert [status for status, _ in responds(bytes(transport.written))] == [408] and transport.over
 
 
 def test_trickled_header_bytes_do_not_extend_the_timeout():

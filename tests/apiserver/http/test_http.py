@@ -93,7 +93,7 @@ def serve(scenario: Callable[[Site, HttpServer, int], Awaitable[None]], limits=L
     uvloop.run(main())  # the event loop of production
 
 
-async def answer(reader) -> tuple[int, dict[str, str], bytes]:
+async def respond(reader) -> tuple[int, dict[str, str], bytes]:
     head = (await reader.readuntil(b"\r\n\r\n")).decode()
     lines = head.split("\r\n")
     headers = {name.lower(): value for name, value in (line.split(": ", 1) for line in lines[1:] if line)}
@@ -116,7 +116,7 @@ def test_many_requests_on_one_connection_are_answered_in_order():
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"".join(b"GET /%d HTTP/1.1\r\nHost: x\r\n\r\n" % i for i in range(40)))
         for index in range(40):
-            assert (await answer(reader))[2] == b"/%d" % index
+            assert (await respond(reader))[2] == b"/%d" % index
         writer.close()
 
     serve(scenario)
@@ -129,8 +129,8 @@ def test_a_pipelined_request_waits_for_the_one_before():
         while not site.requests:
             await asyncio.sleep(0)
         site.release.set()
-        assert (await answer(reader))[2] == b"slow"
-        assert (await answer(reader))[2] == b"/fast"
+        assert (await respond(reader))[2] == b"slow"
+        assert (await respond(reader))[2] == b"/fast"
         writer.close()
 
     serve(scenario)
@@ -142,7 +142,7 @@ def test_a_request_may_arrive_byte_by_byte():
         for byte in b"POST /echo?a=b%20c HTTP/1.1\r\nHost: x\r\nX-Two: 1\r\nX-Two: 2\r\nContent-Length: 4\r\n\r\nbody":
             writer.write(bytes([byte]))
             await writer.drain()
-        assert (await answer(reader))[2] == b"body"
+        assert (await respond(reader))[2] == b"body"
         request = site.requests[0]
         assert request.query.get("a") == "b c" and request.headers["x-two"] == "1, 2"
         writer.close()
@@ -156,13 +156,13 @@ def test_chunked_bodies_expectations_head_and_closing():
         writer.write(b"POST /echo HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n")
         assert await reader.readuntil(b"\r\n\r\n") == b"HTTP/1.1 100 Continue\r\n\r\n"
         writer.write(b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n")
-        assert (await answer(reader))[2] == b"abcde"
+        assert (await respond(reader))[2] == b"abcde"
         writer.write(
             b"HEAD /four HTTP/1.1\r\nHost: x\r\n\r\nGET /last HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
         )
         head = (await reader.readuntil(b"\r\n\r\n")).decode()
         assert "Content-Length: 5" in head
-        _, headers, body = await answer(reader)
+        _, headers, body = await respond(reader)
         assert body == b"/last" and headers["connection"] == "close"
         assert await reader.read() == b""
         writer.close()
@@ -174,7 +174,7 @@ def test_percent_encoding_and_absolute_targets():
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET http://host/a%20b?q HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert (await answer(reader))[2] == b"/a b"
+        assert (await respond(reader))[2] == b"/a b"
         assert site.requests[0].raw_path == "/a%20b"
         writer.close()
 
@@ -197,7 +197,7 @@ def test_malformed_request_is_rejected_and_the_connection_closed(sent, status):
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(sent)
-        assert (await answer(reader))[0] == status
+        assert (await respond(reader))[0] == status
         assert await reader.read() == b""
         assert site.requests == []
         writer.close()
@@ -214,7 +214,7 @@ def test_unfinished_request_times_out():
         while not any(connection._incoming for connection in server._connections):
             await asyncio.sleep(0)
         await clock.advance(LIMITS.header_timeout_s + 1)
-        assert (await answer(reader))[0] == 408
+        assert (await respond(reader))[0] == 408
         assert await reader.read() == b""
         writer.close()
 
@@ -231,7 +231,7 @@ def test_an_idle_connection_is_closed_and_a_busy_one_is_not():
             await asyncio.sleep(0)
         await clock.advance(10 * LIMITS.idle_timeout_s)
         site.release.set()
-        assert (await answer(reader))[2] == b"slow"
+        assert (await respond(reader))[2] == b"slow"
         await clock.advance(LIMITS.idle_timeout_s * 2 + 1)
         assert await reader.read() == b""
         writer.close()
@@ -243,7 +243,7 @@ def test_more_connections_than_allowed_are_closed():
     async def scenario(site, server, port):
         held = await asyncio.open_connection("127.0.0.1", port)
         held[1].write(b"GET /a HTTP/1.1\r\nHost: x\r\n\r\n")
-        await answer(held[0])
+        await respond(held[0])
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         with pytest.raises((ConnectionResetError, asyncio.IncompleteReadError)):
             writer.write(b"GET /b HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -258,13 +258,13 @@ def test_gzip_only_for_large_bodies_and_only_when_asked():
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /large HTTP/1.1\r\nHost: x\r\n\r\n")
-        _, headers, body = await answer(reader)
+        _, headers, body = await respond(reader)
         assert "content-encoding" not in headers and len(body) == 300_000
         writer.write(b"GET /large HTTP/1.1\r\nHost: x\r\nAccept-Encoding: gzip\r\n\r\n")
-        _, headers, body = await answer(reader)
+        _, headers, body = await respond(reader)
         assert headers["content-encoding"] == "gzip" and len(gzip.decompress(body)) == 300_000
         writer.write(b"GET /small HTTP/1.1\r\nHost: x\r\nAccept-Encoding: gzip\r\n\r\n")
-        _, headers, _ = await answer(reader)
+        _, headers, _ = await respond(reader)
         assert "content-encoding" not in headers
         writer.close()
 
@@ -300,7 +300,7 @@ def test_a_pushed_stream_and_the_next_request_on_its_connection():
         with pytest.raises(StopAsyncIteration):
             await anext(pieces)
         writer.write(b"GET /next HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert (await answer(reader))[2] == b"/next"
+        assert (await respond(reader))[2] == b"/next"
         writer.close()
 
     serve(scenario)
@@ -341,9 +341,9 @@ def test_others_are_served_while_a_large_body_waits_for_its_reader():
         await reader.readuntil(b"\r\n\r\n")
         other, asking = await asyncio.open_connection("127.0.0.1", port)
         asking.write(b"GET /other HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert (await answer(other))[2] == b"/other"
+        assert (await respond(other))[2] == b"/other"
         assert await reader.readexactly(256 * 80_000) == bytes(range(256)) * 80_000
-        assert (await answer(reader))[2] == b"/next"
+        assert (await respond(reader))[2] == b"/next"
         asking.close()
         writer.close()
 
@@ -354,10 +354,10 @@ def test_pulled_stream_completes_or_aborts_visibly():
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /stream HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert (await answer(reader))[2] == b"012"
+        assert (await respond(reader))[2] == b"012"
         writer.write(b"GET /broken HTTP/1.1\r\nHost: x\r\n\r\n")
         with pytest.raises((asyncio.IncompleteReadError, ValueError)):
-            await answer(reader)
+            await respond(reader)
         writer.close()
 
     serve(scenario)
@@ -393,8 +393,8 @@ def test_declined_upgrade_is_served_as_a_normal_request():
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         upgrade = b"GET /plain HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n"
         writer.write(upgrade + b"GET /next HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert (await answer(reader))[2] == b"/plain"
-        assert (await answer(reader))[2] == b"/next"
+        assert (await respond(reader))[2] == b"/plain"
+        assert (await respond(reader))[2] == b"/next"
         writer.close()
 
     serve(scenario)
@@ -413,7 +413,7 @@ def test_drain_finishes_active_requests_and_accepts_no_new_ones():
         assert await idle[0].read() == b""
         assert (await watching[0].read()).endswith(b"5\r\nfirst\r\n0\r\n\r\n"), "a watch ends in good order"
         site.release.set()
-        _, headers, body = await answer(busy[0])
+        _, headers, body = await respond(busy[0])
         assert body == b"slow" and headers["connection"] == "close"
         await draining
         with pytest.raises(OSError):

@@ -31,15 +31,15 @@ def test_socket_owner_is_served_as_a_local_client(tmp_path):
         await server.start_locally(path)
         reader, writer = await asyncio.open_unix_connection(path)
         writer.write(b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-        answer = await reader.read()
+        response = await reader.read()
         writer.close()
         mode = path.stat().st_mode  # from Python 3.13 on, closing the server deletes the file
         await server.drain(1)
-        return mode, answer
+        return mode, response
 
-    mode, answer = uvloop.run(main())
+    mode, response = uvloop.run(main())
     assert stat.S_IMODE(mode) == 0o600
-    assert answer.endswith(b"\r\n\r\n127.0.0.1")
+    assert response.endswith(b"\r\n\r\n127.0.0.1")
 
 
 NOW_S = SystemClock().now()
@@ -90,9 +90,9 @@ def test_certificate_authenticates_on_the_socket_or_falls_back_to_tls(tmp_path, 
             socket=str(tmp_path / "api.sock"),
         )
         transport = Transport(access, SystemClock(), "tests", TransportSettings())
-        answers = [(await transport.request("GET", "/", b"", {})).body for _ in range(3)]
+        responses = [(await transport.request("GET", "/", b"", {})).body for _ in range(3)]
         await transport.close()
-        return answers
+        return responses
 
     assert _served(tmp_path, client) == [expected] * 3
 
@@ -103,9 +103,9 @@ async def _send(path, greeting):
     head = await reader.readuntil(b"\r\n\r\n") if greeting else b""
     if b" 400 " not in head:
         writer.write(GET)
-    answer = head + await reader.read()
+    response = head + await reader.read()
     writer.close()
-    return answer
+    return response
 
 
 def test_a_greeting_identifies_only_its_own_connection(tmp_path):
@@ -128,6 +128,6 @@ def test_a_greeting_identifies_only_its_own_connection(tmp_path):
     ids=["another key", "no key", "another CA", "no address", "endless"],
 )
 def test_a_bad_greeting_ends_the_connection(tmp_path, line, reason):
-    answer = _served(tmp_path, lambda port: _send(tmp_path / "api.sock", line))
-    assert answer.startswith(b"HTTP/1.1 400 ")
-    assert reason in answer
+    response = _served(tmp_path, lambda port: _send(tmp_path / "api.sock", line))
+    assert response.startswith(b"HTTP/1.1 400 ")
+    assert reason in response

@@ -202,8 +202,8 @@ def test_reconnecting_client_is_verified_again(folder, version):
                 context.wrap_socket(raw, server_hostname="127.0.0.1", session=session) as tls,
             ):
                 tls.sendall(b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-                answer = b"".join(iter(lambda tls=tls: tls.recv(4096), b""))
-                assert answer.endswith(b"CN=jane CN=ours")
+                response = b"".join(iter(lambda tls=tls: tls.recv(4096), b""))
+                assert response.endswith(b"CN=jane CN=ours")
                 assert not tls.session_reused
                 session = tls.session
 

@@ -105,7 +105,7 @@ async def test_nodes_and_anonymous_users_read_nothing_and_impersonation_applies(
 
         async def as_ann(method, path, body=b""):
             headers = {"impersonate-user": "ann", "content-type": "application/merge-patch+json"}
-            return orjson.loads((await server.answer(Request(method, path, headers=headers, body=body), None)).body)
+            return orjson.loads((await server.respond(Request(method, path, headers=headers, body=body), None)).body)
 
         await as_ann("PATCH", "/api/v1/namespaces/a/configmaps/open", b'{"data": {"k": "2"}}')
         page = await as_ann("GET", "/apis/journal.kajitori.io/v1/namespaces/a/changes")

@@ -113,7 +113,7 @@ def test_levels_queues_and_requests_can_be_dumped(in_cluster):
     async def scenario(plane):
         async def dump(name):
             path = f"/debug/api_priority_and_fairness/{name}"
-            return await plane.server.answer(Request("GET", path), ADMIN)
+            return await plane.server.respond(Request("GET", path), ADMIN)
 
         lines = (await dump("dump_priority_levels")).body.decode().splitlines()
         assert lines[0].split(",")[0] == "PriorityLevelName"
@@ -144,12 +144,12 @@ def test_readyz_fails_during_the_shutdown_delay(in_cluster):
     async def scenario(plane):
         plane.server.config = ApiServerConfig(shutdown_delay_s=5)
         ready, live = Request("GET", "/readyz"), Request("GET", "/livez")
-        assert (await plane.server.answer(ready, ADMIN)).body == b"ok"
+        assert (await plane.server.respond(ready, ADMIN)).body == b"ok"
         stopping = asyncio.create_task(plane.server.stop())
         await plane.clock.advance(1)
-        response = await plane.server.answer(ready, ADMIN)
+        response = await plane.server.respond(ready, ADMIN)
         assert response.status == 500 and b"[-]shutdown failed: reason withheld\n" in response.body
-        assert (await plane.server.answer(live, ADMIN)).status == 200 and not stopping.done()
+        assert (await plane.server.respond(live, ADMIN)).status == 200 and not stopping.done()
         await plane.clock.advance(5)
         await stopping
         plane.server.config = ApiServerConfig()
@@ -163,7 +163,7 @@ def test_unresponsive_datastore_fails_the_health_check(in_cluster):
             await plane.clock.sleep(1000)
 
         plane.storage.revision = never
-        asked = asyncio.create_task(plane.server.answer(Request("GET", "/livez/etcd"), ADMIN))
+        asked = asyncio.create_task(plane.server.respond(Request("GET", "/livez/etcd"), ADMIN))
         await plane.clock.advance(3)
         response = await asked
         assert response.status == 500 and b"the datastore does not respond" in response.body

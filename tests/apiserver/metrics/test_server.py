@@ -28,7 +28,7 @@ def samples(metrics: ServerMetrics) -> dict[str, float]:
 
 def test_cache_and_datastore_metrics_are_counted(in_cluster):
     async def scenario(plane):
-        response = await plane.server.answer(Request("GET", "/api/v1/configmaps", Query("watch=1")), ADMIN)
+        response = await plane.server.respond(Request("GET", "/api/v1/configmaps", Query("watch=1")), ADMIN)
         response.source.start(_Sink())
         for name in "abc":
             await plane.client.create(CONFIG_MAP, {"metadata": {"name": name, "namespace": "default"}})
@@ -54,7 +54,7 @@ def test_watches_are_counted_by_scope(in_cluster):
         for path, query in (("", "watch=1"), ("namespaces/default/", "watch=1"), ("namespaces/default/", one)):
             for _ in range(2):
                 request = Request("GET", f"/api/v1/{path}configmaps", Query(query))
-                (await plane.server.answer(request, ADMIN)).source.start(_Sink())
+                (await plane.server.respond(request, ADMIN)).source.start(_Sink())
         await plane.settle()
         found = samples(plane.server.metrics)
         for scope in ("cluster", "namespace", "resource"):
@@ -137,7 +137,7 @@ def test_client_that_disconnects_before_the_response_is_counted(in_cluster):
             await asyncio.Event().wait()
 
         plane.server.install(Extension(handlers={("", "configmaps", ""): slow}))
-        asking = asyncio.create_task(plane.server.answer(Request("GET", "/api/v1/configmaps"), ADMIN))
+        asking = asyncio.create_task(plane.server.respond(Request("GET", "/api/v1/configmaps"), ADMIN))
         await begun.wait()
         asking.cancel()
         await asyncio.gather(asking, return_exceptions=True)

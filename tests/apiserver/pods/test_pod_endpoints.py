@@ -212,9 +212,9 @@ def test_token_request_binds_to_the_pod() -> None:
     stored = world.objects.put(core.POD, pod(node="n1"))
     reference = {"apiVersion": "v1", "kind": "Pod", "name": "web", "uid": stored["metadata"]["uid"]}
     spec = {"audiences": ["vault"], "expirationSeconds": 600, "boundObjectRef": reference}
-    answered = world.post("serviceaccounts", "token", {"spec": spec}, name="app")
-    assert answered["status"]["expirationTimestamp"] == "2027-01-15T08:10:00Z"
-    claims = jwt.decode(answered["status"]["token"], options={"verify_signature": False})
+    responded = world.post("serviceaccounts", "token", {"spec": spec}, name="app")
+    assert responded["status"]["expirationTimestamp"] == "2027-01-15T08:10:00Z"
+    claims = jwt.decode(responded["status"]["token"], options={"verify_signature": False})
     assert claims["aud"] == ["vault"]
     assert claims["sub"] == "system:serviceaccount:default:app"
     assert claims["kubernetes.io"]["serviceaccount"]["uid"] == account["metadata"]["uid"]
@@ -281,11 +281,11 @@ def test_a_token_request_is_for_the_account_it_names() -> None:
     def ask(metadata: dict[str, Any], **spec: Any) -> dict[str, Any]:
         return world.post("serviceaccounts", "token", {"metadata": metadata, "spec": spec}, name="app")
 
-    answered = ask({"uid": account["metadata"]["uid"], "namespace": "default", "name": "app"})
-    assert answered["metadata"]["uid"] == account["metadata"]["uid"]
-    (entry,) = answered["metadata"]["managedFields"]
+    responded = ask({"uid": account["metadata"]["uid"], "namespace": "default", "name": "app"})
+    assert responded["metadata"]["uid"] == account["metadata"]["uid"]
+    (entry,) = responded["metadata"]["managedFields"]
     assert entry["fieldsV1"] == {"f:spec": {"f:expirationSeconds": {}}}
-    assert "typ" not in jwt.get_unverified_header(answered["status"]["token"])
+    assert "typ" not in jwt.get_unverified_header(responded["status"]["token"])
     with pytest.raises(Invalid, match="must match the service account name"):
         ask({"name": "other"})
     with pytest.raises(Conflict, match="does not match the UID of the service account"):

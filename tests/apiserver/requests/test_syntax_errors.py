@@ -97,8 +97,8 @@ def test_yaml_syntax_error_messages(text: str, why: str) -> None:
 @pytest.mark.parametrize("headers", [{}, {"content-type": "application/json"}])
 def test_create_reports_a_malformed_body(in_cluster, headers, body, message):  # type: ignore[no-untyped-def]
     async def scenario(plane):  # type: ignore[no-untyped-def]
-        _, _, answer = await plane.client.raw("POST", NAMESPACES, headers=headers, body=body)
-        assert orjson.loads(answer)["message"] == message
+        _, _, response = await plane.client.raw("POST", NAMESPACES, headers=headers, body=body)
+        assert orjson.loads(response)["message"] == message
 
     in_cluster(scenario)
 
@@ -113,8 +113,8 @@ def test_create_reports_a_malformed_body(in_cluster, headers, body, message):  #
 def test_delete_reports_a_malformed_body(in_cluster, body, message):  # type: ignore[no-untyped-def]
     async def scenario(plane):  # type: ignore[no-untyped-def]
         headers = {"content-type": "application/json"}
-        _, _, answer = await plane.client.raw("DELETE", f"{NAMESPACES}/none", headers=headers, body=body)
-        assert orjson.loads(answer)["message"] == message
+        _, _, response = await plane.client.raw("DELETE", f"{NAMESPACES}/none", headers=headers, body=body)
+        assert orjson.loads(response)["message"] == message
 
     in_cluster(scenario)
 

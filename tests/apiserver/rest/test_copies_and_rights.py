@@ -43,7 +43,7 @@ def seen(response: Response) -> Any:
 
 
 async def copied_and_long(world: World, path: str, body: Body, who: str = "root") -> tuple[Any, Any]:
-    """The answer that the server gives after equal creates, and the one that it gives without any memory."""
+    """The response that the server gives after equal creates, and the one that it gives without any memory."""
     copied = await create(world, path, body, who)
     world.server.backend.copies = Copies()
     return seen(copied), seen(await create(world, path, body, who))

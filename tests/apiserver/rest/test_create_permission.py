@@ -27,8 +27,8 @@ async def _grant(world: World, user: str, *verbs: str, names: tuple[str, ...] = 
 async def _apply(world: World, user: str, name: str) -> tuple[int, dict[str, Any]]:
     body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"a": user}}
     path = f"{HOME}/configmaps/{name}?fieldManager={user}&force=true"
-    answer = await world.ask(user, "PATCH", path, body, content_type=APPLY)
-    return answer.status, orjson.loads(answer.body)
+    response = await world.ask(user, "PATCH", path, body, content_type=APPLY)
+    return response.status, orjson.loads(response.body)
 
 
 def test_apply_without_create_permission_updates_but_does_not_create(tmp_path: Path) -> None:

@@ -33,8 +33,8 @@ def deployment(name="d", replicas=2):
 async def send(plane, method, path, document=None, **headers):
     body = document if isinstance(document, bytes) else orjson.dumps(document) if document is not None else b""
     named = {name.replace("_", "-"): value for name, value in headers.items()}
-    status, answered, raw = await plane.client.raw(method, path, body, {"content-type": "application/json", **named})
-    return status, answered, orjson.loads(raw)
+    status, responded, raw = await plane.client.raw(method, path, body, {"content-type": "application/json", **named})
+    return status, responded, orjson.loads(raw)
 
 
 def test_created_object_has_server_set_fields(in_cluster):
@@ -205,16 +205,16 @@ def test_namespace_of_a_cluster_scoped_object_is_dropped(in_cluster):
 )
 def test_another_kind_or_version_is_rejected_in_upstreams_words(in_cluster, body, why):
     async def scenario(plane):
-        status, _, answer = await send(plane, "POST", "/api/v1/namespaces/default/configmaps", body)
-        assert (status, answer["message"]) == (400, why)
+        status, _, response = await send(plane, "POST", "/api/v1/namespaces/default/configmaps", body)
+        assert (status, response["message"]) == (400, why)
 
     in_cluster(scenario)
 
 
 def test_empty_body_is_rejected(in_cluster):
     async def scenario(plane):
-        answer = await plane.client.raw("POST", "/api/v1/namespaces/default/configmaps", b"\n", {})
-        assert answer[0] == 400 and b"unexpected end of JSON input (<empty>)" in answer[2]
+        response = await plane.client.raw("POST", "/api/v1/namespaces/default/configmaps", b"\n", {})
+        assert response[0] == 400 and b"unexpected end of JSON input (<empty>)" in response[2]
 
     in_cluster(scenario)
 
@@ -303,10 +303,10 @@ def test_unknown_fields_are_dropped_with_a_warning_or_rejected(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps"
         wanted = config_map() | {"datum": 1}
-        status, headers, answer = await send(plane, "POST", f"{path}?fieldValidation=Strict", wanted)
-        assert status == 400 and 'unknown field "datum"' in answer["message"]
-        status, headers, answer = await send(plane, "POST", path, wanted)
-        assert status == 201 and "datum" not in answer
+        status, headers, response = await send(plane, "POST", f"{path}?fieldValidation=Strict", wanted)
+        assert status == 400 and 'unknown field "datum"' in response["message"]
+        status, headers, response = await send(plane, "POST", path, wanted)
+        assert status == 201 and "datum" not in response
         assert headers["warning"] == '299 - "unknown field \\"datum\\""'
         wanted["metadata"]["name"] = "b"
         status, headers, _ = await send(plane, "POST", f"{path}?fieldValidation=Ignore", wanted)
@@ -322,8 +322,8 @@ def test_equal_bodies_create_independent_objects(in_cluster):
         made = [(await send(plane, "POST", path, wanted))[2] for _ in range(3)]
         assert len({each["metadata"]["name"] for each in made}) == 3
         assert all(each["data"] == {"k": "v"} and each["metadata"]["labels"] == {"k": "v"} for each in made)
-        answers = [await send(plane, "POST", path, wanted | {"datum": 1}) for _ in range(3)]
-        assert all('unknown field \\"datum\\"' in headers["warning"] for _, headers, _ in answers)
+        responses = [await send(plane, "POST", path, wanted | {"datum": 1}) for _ in range(3)]
+        assert all('unknown field \\"datum\\"' in headers["warning"] for _, headers, _ in responses)
 
     in_cluster(scenario)
 
@@ -332,8 +332,8 @@ def test_duplicate_fields_are_rejected_when_strict(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps?fieldValidation=Strict"
         body = b'{"metadata":{"name":"a"},"data":{"k":"1","k":"2"}}'
-        status, _, answer = await send(plane, "POST", path, body)
-        assert status == 400 and 'duplicate field "data.k"' in answer["message"]
+        status, _, response = await send(plane, "POST", path, body)
+        assert status == 400 and 'duplicate field "data.k"' in response["message"]
 
     in_cluster(scenario)
 
@@ -342,10 +342,10 @@ def test_malformed_body_is_a_client_error(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps"
         for body in (b"{", b"[]", b'"x"', b'{"metadata": []}', b'{"metadata":{"name":3}}'):
-            status, _, answer = await send(plane, "POST", path, body)
-            assert status == 400 and answer["reason"] == "BadRequest", body
-        status, _, answer = await send(plane, "POST", path, b"x", content_type="text/plain")
-        assert status == 415 and answer["reason"] == "UnsupportedMediaType"
+            status, _, response = await send(plane, "POST", path, body)
+            assert status == 400 and response["reason"] == "BadRequest", body
+        status, _, response = await send(plane, "POST", path, b"x", content_type="text/plain")
+        assert status == 415 and response["reason"] == "UnsupportedMediaType"
 
     in_cluster(scenario)
 
@@ -354,8 +354,8 @@ def test_excessive_nesting_is_a_client_error(in_cluster):
     async def scenario(plane):
         deep = b'{"metadata":{"name":"a","namespace":"default"},"spec":' + b'{"not":' * 600 + b"{}" + b"}" * 600 + b"}"
         path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-        status, _, answer = await send(plane, "POST", path, deep)
-        assert 400 <= status < 500 and answer["kind"] == "Status"
+        status, _, response = await send(plane, "POST", path, deep)
+        assert 400 <= status < 500 and response["kind"] == "Status"
 
     in_cluster(scenario)
 
@@ -364,8 +364,8 @@ def test_yaml_bodies_are_read_as_kubernetes_reads_them(in_cluster):
     async def scenario(plane):
         body = b"metadata:\n  name: a\ndata:\n  day: 2026-01-01\n  clock: 12:30:45\n"
         path = "/api/v1/namespaces/default/configmaps"
-        status, _, answer = await send(plane, "POST", path, body, content_type="application/yaml")
-        assert status == 201 and answer["data"] == {"day": "2026-01-01", "clock": "12:30:45"}
+        status, _, response = await send(plane, "POST", path, body, content_type="application/yaml")
+        assert status == 201 and response["data"] == {"day": "2026-01-01", "clock": "12:30:45"}
 
     in_cluster(scenario)
 
@@ -373,12 +373,12 @@ def test_yaml_bodies_are_read_as_kubernetes_reads_them(in_cluster):
 def test_dry_run_leaves_nothing(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps"
-        status, _, answer = await send(plane, "POST", f"{path}?dryRun=All", config_map())
-        assert status == 201 and "resourceVersion" not in answer["metadata"] and answer["metadata"]["uid"]
+        status, _, response = await send(plane, "POST", f"{path}?dryRun=All", config_map())
+        assert status == 201 and "resourceVersion" not in response["metadata"] and response["metadata"]["uid"]
         with pytest.raises(NotFound):
             await plane.client.get(CONFIG_MAP, "a", "default")
-        status, _, answer = await send(plane, "POST", f"{path}?dryRun=Some", config_map())
-        assert status == 422 and answer["details"]["causes"][0]["field"] == "dryRun"
+        status, _, response = await send(plane, "POST", f"{path}?dryRun=Some", config_map())
+        assert status == 422 and response["details"]["causes"][0]["field"] == "dryRun"
 
     in_cluster(scenario)
 
@@ -434,9 +434,9 @@ def test_an_update_without_a_resource_version_or_with_zero_is_unconditional(in_c
             CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default", "resourceVersion": "0"}}
         )
         wanted = {"metadata": {"name": "a", "resourceVersion": version}, "data": {"k": "v"}}
-        _, _, answer = await send(plane, "PUT", "/api/v1/namespaces/default/configmaps/a", wanted)
-        assert answer.get("message", "").startswith(message)
-        assert message or answer["data"] == {"k": "v"}
+        _, _, response = await send(plane, "PUT", "/api/v1/namespaces/default/configmaps/a", wanted)
+        assert response.get("message", "").startswith(message)
+        assert message or response["data"] == {"k": "v"}
 
     in_cluster(scenario)
 
@@ -468,8 +468,8 @@ def test_the_name_of_the_path_and_of_the_object_agree(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, config_map())
         path = "/api/v1/namespaces/default/configmaps/a"
-        status, _, answer = await send(plane, "PUT", path, config_map("b"))
-        assert status == 400 and answer["message"].startswith("the name of the object (b) does not match")
+        status, _, response = await send(plane, "PUT", path, config_map("b"))
+        assert status == 400 and response["message"].startswith("the name of the object (b) does not match")
 
     in_cluster(scenario)
 
@@ -480,8 +480,8 @@ def test_a_put_creates_only_the_kinds_that_allow_it(in_cluster):
         assert status == 404
         lease = {"metadata": {"name": "l", "namespace": "default"}, "spec": {"holderIdentity": "me"}}
         path = "/apis/coordination.k8s.io/v1/namespaces/default/leases/l"
-        status, _, answer = await send(plane, "PUT", path, lease)
-        assert status == 201 and answer["spec"]["holderIdentity"] == "me"
+        status, _, response = await send(plane, "PUT", path, lease)
+        assert status == 201 and response["spec"]["holderIdentity"] == "me"
 
     in_cluster(scenario)
 
@@ -492,8 +492,8 @@ def test_generation_counts_changes_of_the_spec_alone(in_cluster):
         assert created["metadata"]["generation"] == 1
 
         async def patched(patch, subresource=None):
-            answer = await plane.client.patch(DEPLOYMENT, "d", patch, "default", subresource=subresource)
-            return answer["metadata"]["generation"]
+            response = await plane.client.patch(DEPLOYMENT, "d", patch, "default", subresource=subresource)
+            return response["metadata"]["generation"]
 
         assert await patched({"metadata": {"labels": {"a": "b"}}}) == 1
         assert await patched({"status": {"replicas": 1}}, "status") == 1
@@ -508,10 +508,10 @@ def test_status_and_spec_have_endpoints_of_their_own(in_cluster):
         created = await plane.client.create(DEPLOYMENT, deployment() | {"status": {"replicas": 9}})
         assert created["status"].get("replicas", 0) == 0
         both = {"spec": {"replicas": 7}, "status": {"replicas": 3}}
-        answer = await plane.client.patch(DEPLOYMENT, "d", both, "default", subresource="status")
-        assert answer["spec"]["replicas"] == 2 and answer["status"]["replicas"] == 3
-        answer = await plane.client.patch(DEPLOYMENT, "d", both | {"status": {"replicas": 4}}, "default")
-        assert answer["spec"]["replicas"] == 7 and answer["status"]["replicas"] == 3
+        response = await plane.client.patch(DEPLOYMENT, "d", both, "default", subresource="status")
+        assert response["spec"]["replicas"] == 2 and response["status"]["replicas"] == 3
+        response = await plane.client.patch(DEPLOYMENT, "d", both | {"status": {"replicas": 4}}, "default")
+        assert response["spec"]["replicas"] == 7 and response["status"]["replicas"] == 3
 
     in_cluster(scenario)
 
@@ -520,9 +520,9 @@ def test_a_deployments_status_update_may_set_all_of_metadata_but_labels(in_clust
     async def scenario(plane):
         await plane.client.create(DEPLOYMENT, deployment())
         patch = {"metadata": {"annotations": {"a": "b"}, "finalizers": ["x/y"], "labels": {"l": "m"}}}
-        answer = await plane.client.patch(DEPLOYMENT, "d", patch, "default", subresource="status")
-        assert answer["metadata"]["annotations"] == {"a": "b"} and answer["metadata"]["finalizers"] == ["x/y"]
-        assert "labels" not in answer["metadata"]
+        response = await plane.client.patch(DEPLOYMENT, "d", patch, "default", subresource="status")
+        assert response["metadata"]["annotations"] == {"a": "b"} and response["metadata"]["finalizers"] == ["x/y"]
+        assert "labels" not in response["metadata"]
 
     in_cluster(scenario)
 
@@ -546,8 +546,8 @@ def test_a_node_registers_with_its_status(in_cluster):
 def test_patches(in_cluster, patch_type, patch, expected):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, config_map())
-        answer = await plane.client.patch(CONFIG_MAP, "a", patch, "default", patch_type=patch_type)
-        assert answer["data"] == expected
+        response = await plane.client.patch(CONFIG_MAP, "a", patch, "default", patch_type=patch_type)
+        assert response["data"] == expected
 
     in_cluster(scenario)
 
@@ -588,8 +588,8 @@ def test_an_unknown_patch_type_is_rejected(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, config_map())
         path = "/api/v1/namespaces/default/configmaps/a"
-        status, _, answer = await send(plane, "PATCH", path, {}, content_type="application/json")
-        assert status == 415 and answer["message"] == "415: Unsupported Media Type"
+        status, _, response = await send(plane, "PATCH", path, {}, content_type="application/json")
+        assert status == 415 and response["message"] == "415: Unsupported Media Type"
 
     in_cluster(scenario)
 
@@ -603,18 +603,18 @@ def test_a_scale_is_decoded_and_shown_like_any_object(in_cluster):
         assert [column["name"] for column in shown["columnDefinitions"]] == ["Name", "Desired", "Available", "Age"]
         assert shown["rows"][0]["cells"][:3] == ["d", 2, 0]
         scale = {"kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": {"name": "d"}, "spec": {"replicas": "2"}}
-        status, _, answer = await send(plane, "PUT", path, scale)
+        status, _, response = await send(plane, "PUT", path, scale)
         assert status == 400
-        assert answer["message"] == (
+        assert response["message"] == (
             'Scale in version "v1" cannot be handled as a Scale: '
             "json: cannot unmarshal string into Go struct field ScaleSpec.spec.replicas of type int32"
         )
         patch = orjson.dumps({"spec": {"replicas": "2"}})
-        status, _, answer = await send(plane, "PATCH", path, patch, content_type="application/merge-patch+json")
-        assert status == 422 and "ScaleSpec.spec.replicas" in answer["message"]
+        status, _, response = await send(plane, "PATCH", path, patch, content_type="application/merge-patch+json")
+        assert status == 422 and "ScaleSpec.spec.replicas" in response["message"]
         del scale["metadata"]
-        status, _, answer = await send(plane, "PUT", path, {**scale, "spec": {"replicas": 2}})
-        assert (status, answer["message"]) == (
+        status, _, response = await send(plane, "PUT", path, {**scale, "spec": {"replicas": 2}})
+        assert (status, response["message"]) == (
             400,
             "the name of the object (d based on URL) was undeterminable: name must be provided",
         )
@@ -640,16 +640,16 @@ def test_scale_update_owns_replicas_in_an_entry_without_a_time(in_cluster):
         config = {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": {"name": "d"}, "spec": {"replicas": 6}}
         apply_patch = "application/apply-patch+yaml"
         scale = f"{path}/scale?fieldManager=me"
-        status, _, answer = await send(plane, "PATCH", scale, orjson.dumps(config), content_type=apply_patch)
-        assert (status, answer["message"]) == (
+        status, _, response = await send(plane, "PATCH", scale, orjson.dumps(config), content_type=apply_patch)
+        assert (status, response["message"]) == (
             409,
             'Apply failed with 1 conflict: conflict with "hpa" with subresource "scale" using autoscaling/v1: '
             ".spec.replicas",
         )
-        status, _, answer = await send(
+        status, _, response = await send(
             plane, "PATCH", f"{scale}&force=true", orjson.dumps(config), content_type=apply_patch
         )
-        assert (status, answer["spec"]) == (200, {"replicas": 6})
+        assert (status, response["spec"]) == (200, {"replicas": 6})
 
     in_cluster(scenario)
 
@@ -717,8 +717,8 @@ def test_unknown_resources_subresources_and_methods(in_cluster):
         assert (status, body) == (404, b"404 page not found\n")
         status, _, _ = await send(plane, "GET", "/api/v1/namespaces/default/configmaps/a/status")
         assert status == 404
-        status, _, answer = await send(plane, "POST", "/api/v1/namespaces/default/configmaps/a", config_map())
-        assert status == 405 and answer["reason"] == "MethodNotAllowed"
+        status, _, response = await send(plane, "POST", "/api/v1/namespaces/default/configmaps/a", config_map())
+        assert status == 405 and response["reason"] == "MethodNotAllowed"
         status, _, _ = await send(plane, "POST", "/api/v1/configmaps", config_map())
         assert status == 405
 
@@ -744,10 +744,12 @@ def test_strategic_patch_of_a_scale_ignores_the_kind(in_cluster):
         path = "/apis/apps/v1/namespaces/default/deployments/d/scale"
         wrong = {"kind": "Deployment", "spec": {"replicas": 4}}
         strategic = "application/strategic-merge-patch+json"
-        status, _, answer = await send(plane, "PATCH", path, wrong, content_type=strategic)
-        assert (status, answer["kind"], answer["spec"]) == (200, "Scale", {"replicas": 4})
-        status, _, answer = await send(plane, "PATCH", path, wrong, content_type="application/merge-patch+json")
-        assert status == 422 and 'no kind "Deployment" is registered for version "autoscaling/v1"' in answer["message"]
+        status, _, response = await send(plane, "PATCH", path, wrong, content_type=strategic)
+        assert (status, response["kind"], response["spec"]) == (200, "Scale", {"replicas": 4})
+        status, _, response = await send(plane, "PATCH", path, wrong, content_type="application/merge-patch+json")
+        assert (
+            status == 422 and 'no kind "Deployment" is registered for version "autoscaling/v1"' in response["message"]
+        )
 
     in_cluster(scenario)
 

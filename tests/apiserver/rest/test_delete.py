@@ -31,9 +31,9 @@ async def gone(plane, resource, name, namespace="default"):
 def test_delete_removes_the_object_and_returns_a_status(in_cluster):
     async def scenario(plane):
         created = await plane.client.create(CONFIG_MAP, config_map())
-        answer = await plane.client.delete(CONFIG_MAP, "a", "default")
-        assert answer["kind"] == "Status" and answer["status"] == "Success"
-        assert answer["details"] == {"name": "a", "kind": "configmaps", "uid": created["metadata"]["uid"]}
+        response = await plane.client.delete(CONFIG_MAP, "a", "default")
+        assert response["kind"] == "Status" and response["status"] == "Success"
+        assert response["details"] == {"name": "a", "kind": "configmaps", "uid": created["metadata"]["uid"]}
         assert await gone(plane, CONFIG_MAP, "a")
         with pytest.raises(NotFound):
             await plane.client.delete(CONFIG_MAP, "a", "default")
@@ -44,9 +44,9 @@ def test_delete_removes_the_object_and_returns_a_status(in_cluster):
 def test_a_running_pod_has_its_grace_period(in_cluster):
     async def scenario(plane):
         await plane.client.create(POD, pod())
-        answer = await plane.client.delete(POD, "p", "default")
-        assert answer["metadata"]["deletionGracePeriodSeconds"] == 30
-        assert answer["metadata"]["deletionTimestamp"] == "2027-01-15T08:00:30Z"
+        response = await plane.client.delete(POD, "p", "default")
+        assert response["metadata"]["deletionGracePeriodSeconds"] == 30
+        assert response["metadata"]["deletionTimestamp"] == "2027-01-15T08:00:30Z"
         assert not await gone(plane, POD, "p")
 
     in_cluster(scenario)

@@ -24,7 +24,7 @@ def names(found):
     return [obj["metadata"]["name"] for obj in found.items]
 
 
-async def answer(plane, path):
+async def respond(plane, path):
     status, _, body = await plane.client.raw("GET", path)
     return status, orjson.loads(body)
 
@@ -122,12 +122,12 @@ def test_the_remaining_items_are_counted_when_that_is_known(in_cluster):
     async def scenario(plane):
         await fill(plane, 5)
         path = "/api/v1/namespaces/default/configmaps?limit=2"
-        _, document = await answer(plane, path)
+        _, document = await respond(plane, path)
         assert document["metadata"]["remainingItemCount"] == 3
         await plane.client.delete(CONFIG_MAP, "c04", "default")
-        _, document = await answer(plane, f"{path}&continue={document['metadata']['continue']}")
+        _, document = await respond(plane, f"{path}&continue={document['metadata']['continue']}")
         assert document["metadata"]["remainingItemCount"] == 1
-        _, document = await answer(plane, f"{path}&labelSelector=app")
+        _, document = await respond(plane, f"{path}&labelSelector=app")
         assert "remainingItemCount" not in document["metadata"] and document["metadata"]["continue"]
 
     in_cluster(scenario)
@@ -142,7 +142,7 @@ def test_expired_continue_token_returns_an_inconsistent_token(in_cluster):
         with pytest.raises(Expired):
             await plane.client.list(CONFIG_MAP, "default", limit=2, continue_token=first.continue_token)
         path = f"/api/v1/namespaces/default/configmaps?continue={first.continue_token}"
-        status, document = await answer(plane, path)
+        status, document = await respond(plane, path)
         assert status == 410 and document["reason"] == "Expired"
         rest = await plane.client.list(CONFIG_MAP, "default", continue_token=document["metadata"]["continue"])
         assert names(rest) == ["c02", "c03", "c04"]
@@ -176,10 +176,10 @@ def test_list_at_an_exact_past_revision(in_cluster):
         before = await plane.client.list(CONFIG_MAP, "default")
         await plane.client.delete(CONFIG_MAP, "c00", "default")
         path = f"/api/v1/namespaces/default/configmaps?resourceVersion={before.resource_version}"
-        _, document = await answer(plane, f"{path}&resourceVersionMatch=Exact")
+        _, document = await respond(plane, f"{path}&resourceVersionMatch=Exact")
         assert len(document["items"]) == 2 and document["metadata"]["resourceVersion"] == before.resource_version
         await plane.settle()
-        _, document = await answer(plane, f"{path}&resourceVersionMatch=NotOlderThan")
+        _, document = await respond(plane, f"{path}&resourceVersionMatch=NotOlderThan")
         assert len(document["items"]) == 1
 
     in_cluster(scenario)
@@ -188,11 +188,11 @@ def test_list_at_an_exact_past_revision(in_cluster):
 def test_options_that_contradict_each_other(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps"
-        status, document = await answer(plane, f"{path}?resourceVersionMatch=Exact")
+        status, document = await respond(plane, f"{path}?resourceVersionMatch=Exact")
         assert status == 422 and "forbidden unless resourceVersion is provided" in document["message"]
-        status, document = await answer(plane, f"{path}?resourceVersion=x")
+        status, document = await respond(plane, f"{path}?resourceVersion=x")
         assert status == 400
-        status, document = await answer(plane, f"{path}?limit=many")
+        status, document = await respond(plane, f"{path}?limit=many")
         assert status == 400
 
     in_cluster(scenario)
@@ -349,7 +349,7 @@ def test_full_page_has_a_continue_token_if_any_object_follows(in_cluster, query,
     async def scenario(plane):
         await fill(plane, 4)
         await plane.settle()
-        _, document = await answer(plane, f"{CONFIG_MAPS}?{query}")
+        _, document = await respond(plane, f"{CONFIG_MAPS}?{query}")
         assert len(document["items"]) == found and ("continue" in document["metadata"]) is goes_on
 
     in_cluster(scenario)
@@ -383,7 +383,7 @@ def test_pages_show_their_revision_without_a_scan_of_the_store(in_cluster, monke
         await fill(plane, 9)
         whole = (await plane.client.list(CONFIG_MAP, namespace)).items
         path = f"{CONFIG_MAP.path(namespace)}?limit=4"
-        _, page = await answer(plane, path)
+        _, page = await respond(plane, path)
         for name in ("c01", "c05", "c08"):
             await plane.client.delete(CONFIG_MAP, name, "default")
         for name in ("c05", "c055", "c99"):
@@ -395,7 +395,7 @@ def test_pages_show_their_revision_without_a_scan_of_the_store(in_cluster, monke
         seen = page["items"]
         while token := page["metadata"].get("continue"):
             assert page["metadata"]["remainingItemCount"] == len(whole) - len(seen)
-            _, page = await answer(plane, f"{path}&continue={token}")
+            _, page = await respond(plane, f"{path}&continue={token}")
             seen += page["items"]
         assert [each["metadata"] for each in seen] == [each["metadata"] for each in whole]
 

@@ -1,4 +1,4 @@
-"""The forms of an answer: tables, metadata alone, YAML, other versions; and discovery."""
+"""The forms of a response: tables, metadata alone, YAML, other versions; and discovery."""
 
 import orjson
 import pytest
@@ -23,8 +23,8 @@ MAPS = "/api/v1/namespaces/default/configmaps"
 
 
 async def get(plane, path, accept="application/json", **headers):
-    status, answered, body = await plane.client.raw("GET", path, headers={"accept": accept, **headers})
-    return status, answered, body
+    status, responded, body = await plane.client.raw("GET", path, headers={"accept": accept, **headers})
+    return status, responded, body
 
 
 async def fill(plane):
@@ -66,13 +66,13 @@ def test_invalid_unicode_in_json_becomes_replacement_characters(in_cluster, sent
     async def scenario(plane):
         body = b'{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"m"},"data":{"k":"%b"}}' % sent
         headers = {"content-type": "application/json"}
-        status, _, answer = await plane.client.raw("POST", MAPS, body=body, headers=headers)
-        assert (status, orjson.loads(answer)["data"]) == (201, {"k": read})
+        status, _, response = await plane.client.raw("POST", MAPS, body=body, headers=headers)
+        assert (status, orjson.loads(response)["data"]) == (201, {"k": read})
         headers = {"content-type": "application/merge-patch+json"}
-        status, _, answer = await plane.client.raw(
+        status, _, response = await plane.client.raw(
             "PATCH", f"{MAPS}/m", body=b'{"data":{"p":"%b"}}' % sent, headers=headers
         )
-        assert (status, orjson.loads(answer)["data"]["p"]) == (200, read)
+        assert (status, orjson.loads(response)["data"]["p"]) == (200, read)
 
     in_cluster(scenario)
 
@@ -341,7 +341,7 @@ def test_openapi_documents_are_served_with_etags(in_cluster):
 
 
 @pytest.mark.parametrize(
-    ("accept", "answered"),
+    ("accept", "responded"),
     [
         (SWAGGER.replace("2.v1", "2@v1"), SWAGGER),
         (f"{SWAGGER}, application/json", SWAGGER),
@@ -350,11 +350,11 @@ def test_openapi_documents_are_served_with_etags(in_cluster):
         ("", "application/json"),
     ],
 )
-def test_openapi_v2_is_served_in_the_requested_media_type(in_cluster, accept, answered):
+def test_openapi_v2_is_served_in_the_requested_media_type(in_cluster, accept, responded):
     async def scenario(plane):
         status, headers, body = await get(plane, "/openapi/v2", accept=accept)
-        assert (status, headers["content-type"]) == (200, answered)
-        assert body.startswith(b"\x0a\x032.0" if "protobuf" in answered else b"{")
+        assert (status, headers["content-type"]) == (200, responded)
+        assert body.startswith(b"\x0a\x032.0" if "protobuf" in responded else b"{")
 
     in_cluster(scenario)
 

@@ -19,9 +19,9 @@ def config_map(**metadata):
 def test_update_with_another_uid_returns_a_storage_error(in_cluster):
     async def scenario(plane):
         _, created = await send(plane, "POST", MAPS, config_map())
-        status, answer = await send(plane, "PUT", f"{MAPS}/a", config_map(uid="other"))
+        status, response = await send(plane, "PUT", f"{MAPS}/a", config_map(uid="other"))
         assert status == 409
-        assert answer["message"] == (
+        assert response["message"] == (
             'Operation cannot be fulfilled on configmaps "a": StorageError: invalid object, Code: 4, Key: '
             "/registry/configmaps/default/a, ResourceVersion: 0, AdditionalErrorMsg: Precondition failed: UID in "
             f"precondition: other, UID in object meta: {created['metadata']['uid']}"
@@ -38,8 +38,8 @@ def test_create_on_update_checks_the_uid_precondition(in_cluster):
             "metadata": {"name": "l", "uid": "x"},
             "spec": {"limits": []},
         }
-        status, answer = await send(plane, "PUT", "/api/v1/namespaces/default/limitranges/l", limits)
-        assert status == 409 and answer["message"].endswith("UID in precondition: x, UID in object meta: ")
+        status, response = await send(plane, "PUT", "/api/v1/namespaces/default/limitranges/l", limits)
+        assert status == 409 and response["message"].endswith("UID in precondition: x, UID in object meta: ")
 
     in_cluster(scenario)
 
@@ -70,8 +70,8 @@ def test_services_and_runtime_classes_are_created_by_a_put(in_cluster):
 def test_neither_uid_nor_namespace_change(in_cluster, method, media, document, expected):
     async def scenario(plane):
         await send(plane, "POST", MAPS, config_map())
-        status, answer = await send(plane, method, f"{MAPS}/a", document, media)
-        assert status == expected[0] and answer["message"].endswith(expected[1])
+        status, response = await send(plane, method, f"{MAPS}/a", document, media)
+        assert status == expected[0] and response["message"].endswith(expected[1])
 
     in_cluster(scenario)
 
@@ -88,8 +88,8 @@ def test_status_apply_checks_existence_before_the_body(in_cluster):
 def test_manager_without_fields_has_no_entry(in_cluster):
     async def scenario(plane):
         await send(plane, "POST", MAPS, config_map())
-        status, answer = await send(plane, "PATCH", f"{MAPS}/a", {"data": None}, MERGE)
-        assert status == 200 and "managedFields" not in answer["metadata"]
+        status, response = await send(plane, "PATCH", f"{MAPS}/a", {"data": None}, MERGE)
+        assert status == 200 and "managedFields" not in response["metadata"]
 
     in_cluster(scenario)
 
@@ -105,9 +105,9 @@ def test_update_cannot_set_the_deletion_timestamp(in_cluster, said, field, shown
     async def scenario(plane):
         await send(plane, "POST", MAPS, config_map())
         for method, media in (("PUT", "application/json"), ("PATCH", MERGE)):
-            status, answer = await send(plane, method, f"{MAPS}/a", config_map(**said), media)
+            status, response = await send(plane, method, f"{MAPS}/a", config_map(**said), media)
             assert status == 422
-            assert answer["message"] == (
+            assert response["message"] == (
                 f'ConfigMap "a" is invalid: metadata.{field}: Invalid value: {shown}: field is immutable'
             )
 
@@ -134,8 +134,8 @@ def test_manager_in_managed_fields_is_validated_like_the_field_manager_option(in
         await send(plane, "POST", MAPS, config_map())
         entry = {"operation": "Update", "apiVersion": "v1", "fieldsType": "FieldsV1", "fieldsV1": {"f:data": {}}}
         given = {"metadata": {"managedFields": [{**entry, "manager": "y" * 129}]}}
-        status, answer = await send(plane, "PATCH", f"{MAPS}/a", given, MERGE)
+        status, response = await send(plane, "PATCH", f"{MAPS}/a", given, MERGE)
         assert status == 422
-        assert "metadata.managedFields[0].manager: Too long: may not be more than 128 bytes" in answer["message"]
+        assert "metadata.managedFields[0].manager: Too long: may not be more than 128 bytes" in response["message"]
 
     in_cluster(scenario)

@@ -1,4 +1,4 @@
-"""Warnings about an object are sent as Warning headers in the answer to its write."""
+"""Warnings about an object are sent as Warning headers in the response to its write."""
 
 import orjson
 

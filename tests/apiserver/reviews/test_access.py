@@ -76,10 +76,10 @@ def test_unparsable_selectors_only_widen_the_review() -> None:
 
 
 def test_review_has_managed_fields_and_no_other_metadata() -> None:
-    answered = review("SelfSubjectAccessReview", {"resourceAttributes": {"verb": "get", "resource": "pods"}})
-    (entry,) = answered["metadata"].pop("managedFields")
+    responded = review("SelfSubjectAccessReview", {"resourceAttributes": {"verb": "get", "resource": "pods"}})
+    (entry,) = responded["metadata"].pop("managedFields")
     assert entry["fieldsV1"] == {"f:spec": {"f:resourceAttributes": {".": {}, "f:resource": {}, "f:verb": {}}}}
-    assert answered["metadata"] == {}
+    assert responded["metadata"] == {}
     named = {"metadata": {"name": "x", "uid": "dropped"}, "spec": {"nonResourceAttributes": {}}}
     (error,) = authorization.SELF_SUBJECT_ACCESS_REVIEW.validate(named)  # type: ignore[misc]
     assert str(error).startswith('metadata: Invalid value: {"name":"x"')
@@ -96,8 +96,8 @@ def test_a_rules_review_names_roles_that_do_not_exist() -> None:
     reviews = AccessReviews(RbacAuthorizer(objects), RbacAuthorizer(objects), VirtualClock()).handlers()
     request = Request("POST", "/", body=b'{"spec": {"namespace": "default"}}')
     context = RequestContext(request, JANE, Attributes(JANE, "create"))
-    answered = asyncio.run(reviews["authorization.k8s.io", "selfsubjectrulesreviews", ""](context))  # type: ignore[arg-type]
-    status = orjson.loads(answered.body)["status"]  # type: ignore[union-attr]
+    responded = asyncio.run(reviews["authorization.k8s.io", "selfsubjectrulesreviews", ""](context))  # type: ignore[arg-type]
+    status = orjson.loads(responded.body)["status"]  # type: ignore[union-attr]
     missing = [f'clusterrole.rbac.authorization.k8s.io "{name}" not found' for name in ("one", "two")]
     assert (status["evaluationError"], status["incomplete"]) == (f"[{', '.join(missing)}]", False)
 

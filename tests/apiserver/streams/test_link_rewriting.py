@@ -76,8 +76,8 @@ def test_unterminated_tag_is_not_buffered_without_bound():
 
 
 def test_redirects_are_rewritten():
-    answer = through_proxy(Response(302, b"", "text/html", (("location", "/next/"),)), LINKS)
-    assert answer.headers == (("location", f"{PREFIX}/next/"),)
+    response = through_proxy(Response(302, b"", "text/html", (("location", "/next/"),)), LINKS)
+    assert response.headers == (("location", f"{PREFIX}/next/"),)
 
 
 @pytest.mark.parametrize("part", [b"<a", b"<a '", b"<a \"<a '", b"a", b"<a x", b"<a \t"])

@@ -9,15 +9,15 @@ from kajitori.api.errors import BadRequest, NotFound, ServiceUnavailable, Status
 from kajitori.api.kinds import core, discovery
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.streams.proxies import is_global_unicast, parse_proxy_name
-from tests.support.apiserver.fake_node import World, answering, body_of
+from tests.support.apiserver.fake_node import World, body_of, responding
 
 
 def test_a_service_is_proxied_to_a_ready_endpoint(tmp_path: Path) -> None:
     world = World(tmp_path)
 
     async def scenario() -> Response:
-        answer = answering(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\nx-own: yes\r\n\r\nok")
-        async with world.kubelet(answer, tls=False) as port:
+        reply = responding(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\nx-own: yes\r\n\r\nok")
+        async with world.kubelet(reply, tls=False) as port:
             service = {
                 "metadata": {"name": "web", "namespace": "default"},
                 "spec": {"ports": [{"name": "h", "port": 80}]},

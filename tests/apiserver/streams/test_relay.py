@@ -10,7 +10,7 @@ from kajitori.kit.clock import VirtualClock
 
 
 class Backend:
-    """Answers with the request's own data; `heads` are the requests of each connection."""
+    """Responds with the request's own data; `heads` are the requests of each connection."""
 
     def __init__(self) -> None:
         self.heads: list[list[bytes]] = []

@@ -18,7 +18,7 @@ from kajitori.apiserver.streams.resource_metrics import ResourceMetrics
 from kajitori.apiserver.streams.spdy import SpdySession
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.requests import ADMIN
-from tests.support.apiserver.fake_node import POD, WEBSOCKET, World, answering, body_of, upgrade_to
+from tests.support.apiserver.fake_node import POD, WEBSOCKET, World, body_of, responding, upgrade_to
 
 
 def test_logs_stream_from_the_kubelet(tmp_path: Path) -> None:
@@ -26,7 +26,7 @@ def test_logs_stream_from_the_kubelet(tmp_path: Path) -> None:
     head = b"HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ntransfer-encoding: chunked\r\n\r\n"
 
     async def scenario() -> bytes:
-        async with world.kubelet(answering(head + b"4\r\none\n\r\n4\r\ntwo\n\r\n0\r\n\r\n")):
+        async with world.kubelet(responding(head + b"4\r\none\n\r\n4\r\ntwo\n\r\n0\r\n\r\n")):
             return await body_of(await world.ask("log", "follow=true&tailLines=5&unknown=1"))
 
     assert asyncio.run(scenario()) == b"one\ntwo\n"
@@ -95,7 +95,7 @@ def test_a_rejected_log_becomes_a_status(tmp_path: Path) -> None:
     head = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\ncontent-length: %d\r\n\r\n" % len(message)
 
     async def scenario() -> None:
-        async with world.kubelet(answering(head + message)):
+        async with world.kubelet(responding(head + message)):
             with pytest.raises(BadRequest) as rejected:
                 await world.ask("log")
             assert rejected.value.message == message.decode()
@@ -106,8 +106,8 @@ def test_a_rejected_log_becomes_a_status(tmp_path: Path) -> None:
 def test_unscheduled_pod_has_an_empty_log(tmp_path: Path) -> None:
     world = World(tmp_path)
     world.objects.put(core.POD, {**POD, "spec": {**POD["spec"], "nodeName": ""}})
-    answer = asyncio.run(world.ask("log"))
-    assert (answer.status, answer.body, answer.content_type) == (204, b"", "")
+    response = asyncio.run(world.ask("log"))
+    assert (response.status, response.body, response.content_type) == (204, b"", "")
 
 
 def test_an_upgrade_is_joined_both_ways_and_keeps_no_credentials(tmp_path: Path) -> None:
@@ -150,7 +150,7 @@ def test_each_forwarded_port_is_named_once(tmp_path: Path, query: str, asked: st
     world = World(tmp_path)
 
     async def scenario() -> None:
-        async with world.kubelet(answering(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n")):
+        async with world.kubelet(responding(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n")):
             await world.ask("portforward", query, headers=WEBSOCKET)
             with pytest.raises(BadRequest, match="cannot convert"):
                 await world.ask("portforward", "ports=http", headers=WEBSOCKET)
@@ -166,8 +166,8 @@ def test_rejected_upgrade_is_relayed(tmp_path: Path) -> None:
     lines = "set-cookie: a=1, b\r\nset-cookie: c=2\r\nconnection: close\r\nx-why: it went\r\ncontent-type: text/x"
 
     async def scenario() -> Response:
-        answer = f"HTTP/1.1 404 Not Found\r\ncontent-length: 4\r\n{lines}\r\n\r\ngone"
-        async with world.kubelet(answering(answer.encode())):
+        reply = f"HTTP/1.1 404 Not Found\r\ncontent-length: 4\r\n{lines}\r\n\r\ngone"
+        async with world.kubelet(responding(reply.encode())):
             return await world.ask("portforward", "ports=80", headers=WEBSOCKET)
 
     response = asyncio.run(scenario())
@@ -176,7 +176,7 @@ def test_rejected_upgrade_is_relayed(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "answer",
+    "response",
     [
         b"HTTP/1.1 500 No\r\ntransfer-encoding: chunked\r\n\r\nxyz\r\n",
         b"HTTP/1.1 500 No\r\ntransfer-encoding: chunked\r\n\r\n-5\r\nab",
@@ -185,11 +185,11 @@ def test_rejected_upgrade_is_relayed(tmp_path: Path) -> None:
         b"no HTTP",
     ],
 )
-def test_unparsable_rejection_becomes_a_status(tmp_path: Path, answer: bytes) -> None:
+def test_unparsable_rejection_becomes_a_status(tmp_path: Path, response: bytes) -> None:
     world = World(tmp_path)
 
     async def scenario() -> None:
-        async with world.kubelet(answering(answer)):
+        async with world.kubelet(responding(response)):
             with pytest.raises(StatusError, match="error dialing backend"):
                 await world.ask("portforward", "ports=80", headers=WEBSOCKET)
 
@@ -256,7 +256,7 @@ def test_metrics_come_from_the_kubelets(tmp_path: Path) -> None:
             return orjson.loads((await metrics["metrics.k8s.io", plural, ""](context)).body)
 
         async with world.kubelet(
-            answering(b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(summary), summary))
+            responding(b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(summary), summary))
         ):
             none = await ask("pods", namespace="default", label_selector="app=other")
             return await ask("nodes"), await ask("pods", namespace="default", label_selector="app=web"), none
@@ -324,7 +324,7 @@ def test_v5_client_gets_the_reason_for_a_failed_command_start(tmp_path: Path, re
     async def scenario() -> bytes:
         headers = upgrade_to("v5.channel.k8s.io")
         query = "command=tr&stdout=1&stderr=1"
-        async with world.session(answering(rejection), "exec", query, headers, reachable) as (reader, _):
+        async with world.session(responding(rejection), "exec", query, headers, reachable) as (reader, _):
             return await reader.read()
 
     head, _, frames = asyncio.run(scenario()).partition(b"\r\n\r\n")

@@ -15,7 +15,7 @@ from kajitori.apiserver.admission.webhook_calls import CallFailed
 from kajitori.apiserver.admission.webhook_users import WebhookUsers
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
-from kajitori.apiserver.streams.webhook_caller import ANSWER_BYTES_MAX, WebhookCaller
+from kajitori.apiserver.streams.webhook_caller import RESPONSE_BYTES_MAX, WebhookCaller
 from kajitori.client.kubeconfig import ClusterAccess, Impersonation
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.objects import FakeObjects
@@ -56,11 +56,11 @@ def test_a_service_is_reached_at_its_endpoint_under_its_own_name(tmp_path: Path)
             "caBundle": base64.b64encode(ca.certificate).decode(),
         }
         try:
-            answer = await caller.call(config, b"hi", 5)
+            response = await caller.call(config, b"hi", 5)
             other = base64.b64encode(pki.create_ca("other", time.time()).certificate).decode()
             with pytest.raises(CallFailed, match=r"https://hook\.default\.svc:443/check"):
                 await caller.call({**config, "caBundle": other}, b"hi", 5)
-            return answer
+            return response
         finally:
             server.close()
 
@@ -111,13 +111,13 @@ def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
 def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_path: Path) -> None:
     ca, context = serving(tmp_path, "127.0.0.1")
     connections: list[asyncio.StreamWriter] = []
-    answers = [b"1", b"2", b"3" * (ANSWER_BYTES_MAX + 1), b"4"]
+    responses = [b"1", b"2", b"3" * (RESPONSE_BYTES_MAX + 1), b"4"]
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         connections.append(writer)
         with contextlib.suppress(asyncio.IncompleteReadError, ConnectionError):
             while await reader.readuntil(b"\r\n\r\n"):
-                body = answers.pop(0)
+                body = responses.pop(0)
                 writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(body), body))
                 await writer.drain()
 
@@ -146,8 +146,8 @@ def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_pa
 
 def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
     ca, context = serving(tmp_path, "127.0.0.1")
-    packed, bomb = gzip.compress(b"yes"), gzip.compress(b"x" * (ANSWER_BYTES_MAX + 1))
-    answers = [
+    packed, bomb = gzip.compress(b"yes"), gzip.compress(b"x" * (RESPONSE_BYTES_MAX + 1))
+    responses = [
         b"HTTP/1.1 429 Too Many\r\nretry-after: 3\r\ncontent-length: 0\r\n\r\n",
         b"HTTP/1.1 503 Away\r\nretry-after: 0\r\ncontent-length: 0\r\n\r\n",
         b"HTTP/1.1 201 Created\r\ncontent-encoding: gzip\r\ncontent-length: %d\r\n\r\n%b" % (len(packed), packed),
@@ -160,10 +160,10 @@ def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.suppress(asyncio.IncompleteReadError, ConnectionError):
             while await reader.readuntil(b"\r\n\r\n{}\n"):
-                if not answers:
+                if not responses:
                     writer.close()
                     return
-                writer.write(answers.pop(0))
+                writer.write(responses.pop(0))
 
     class Hasty(SystemClock):
         slept: ClassVar[list[float]] = []

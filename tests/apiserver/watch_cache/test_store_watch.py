@@ -85,11 +85,11 @@ def test_a_server_that_lags_behind_is_not_ready() -> None:
         await server.start()
 
         async def status() -> int:
-            asking = asyncio.ensure_future(server.health.answer("/readyz", {}))
+            asking = asyncio.ensure_future(server.health.respond("/readyz", {}))
             await clock.advance(3)
-            answer = await asking
-            assert answer is not None
-            return int(answer.status)
+            response = await asking
+            assert response is not None
+            return int(response.status)
 
         assert await status() == 200
         await storage.commit(Put(A, b'{"metadata":{"name":"a"}}'))

@@ -46,7 +46,7 @@ class Peer(Sink):
 
 async def watch(plane, path, accept="application/json", **query):
     request = Request("GET", path, Query(urlencode({"watch": "1", **query})), {"accept": accept})
-    response = await plane.server.answer(request, ADMIN)
+    response = await plane.server.respond(request, ADMIN)
     if response.source is None:
         raise StatusError.from_status(orjson.loads(response.body))
     peer = Peer()
@@ -397,7 +397,7 @@ def test_initial_events_respect_backpressure(in_cluster):
             await plane.client.create(CONFIG_MAP, config_map(f"c{index}"))
         await plane.settle()
         request = Request("GET", MAPS, Query("watch=1&resourceVersion=0"))
-        source = (await plane.server.answer(request, ADMIN)).source
+        source = (await plane.server.respond(request, ADMIN)).source
         peer = Peer()
         peer.slow = True
         source.start(peer)
@@ -500,7 +500,7 @@ def test_disconnected_watch_releases_its_peer(in_cluster):
     """Otherwise connections and their buffers would stay until the next garbage collection."""
 
     async def scenario(plane):
-        source = (await plane.server.answer(Request("GET", "/api/v1/configmaps", Query("watch=1")), ADMIN)).source
+        source = (await plane.server.respond(Request("GET", "/api/v1/configmaps", Query("watch=1")), ADMIN)).source
         peer = Peer()
         peer.source = source
         gone = weakref.ref(peer)

@@ -43,7 +43,7 @@ class Worker:
 
     async def ask(self, method, target, document=None, user=ADMIN):
         await self.server.cache.caught_up()
-        return await self.server.answer(request_of(method, target, document), user)
+        return await self.server.respond(request_of(method, target, document), user)
 
     def anonymously(self, path):
         """The way that a request takes from a connection."""

@@ -99,7 +99,7 @@ def test_a_server_logs_or_rejects_every_write_whatever_its_path(policy: Policy, 
             async def send(method: str, path: str, body: object) -> int:
                 log.entries.clear()
                 request = Request(method, path, Query(), {"content-type": "application/json"}, orjson.dumps(body))
-                return (await secured.server.answer(request, JANE)).status
+                return (await secured.server.respond(request, JANE)).status
 
             for _ in range(3):  # repeated bodies take a shortcut for users who are not logged
                 body = {"metadata": {"generateName": "same-"}}

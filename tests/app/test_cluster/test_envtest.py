@@ -31,8 +31,8 @@ def assets(tmp_path):
     return Path(found.stdout.strip())
 
 
-def answer(url, data=None, token=""):
-    """The answer, asked for until the server is there."""
+def respond(url, data=None, token=""):
+    """The response, asked for until the server is there."""
     context = ssl._create_unverified_context() if url.startswith("https") else None
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"} if token else {}
     request = urllib.request.Request(url, data, headers)
@@ -56,7 +56,7 @@ def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(asse
     environment = os.environ | {"http_proxy": f"http://127.0.0.1:{free_port()}"}
     store = subprocess.Popen([assets / "etcd", f"--listen-client-urls={etcd}", f"--data-dir={tmp_path / 'etcd'}"])
     try:
-        assert json.loads(answer(f"{etcd}/health")) == {"health": "true"}
+        assert json.loads(respond(f"{etcd}/health")) == {"health": "true"}
         for attempt in range(2):
             certificates = tmp_path / f"certificates-{attempt}"
             certificates.mkdir()
@@ -72,7 +72,7 @@ def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(asse
                 [assets / "kube-apiserver", *flags, *where, "--authorization-mode=RBAC"], env=environment
             )
             try:
-                assert answer(f"https://127.0.0.1:{port}/healthz") == "ok"
+                assert respond(f"https://127.0.0.1:{port}/healthz") == "ok"
                 maps = f"https://127.0.0.1:{port}/api/v1/namespaces/default/configmaps"
                 if attempt == 0:
                     access = ClusterAccess(
@@ -85,7 +85,7 @@ def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(asse
                         assert [each["metadata"]["name"] for each in client.all("services")] == ["kubernetes"]
                         versions = {kind.api_version for kind in client.kinds()}
                         assert "resource.k8s.io/v1beta2" in versions and "batch/v1" not in versions
-                assert json.loads(answer(f"{maps}/kept", token="secret"))["metadata"]["name"] == "kept"
+                assert json.loads(respond(f"{maps}/kept", token="secret"))["metadata"]["name"] == "kept"
             finally:
                 server.terminate()
                 server.wait()

@@ -240,7 +240,7 @@ def served(value: str, name: str = "") -> dict[str, Any]:
 def test_metrics_of_adapters_count(loops: Any, metric: Any, path: str, query: Any, items: Any, shown: Any) -> None:
     adapters = Adapters(loops)
     versions = [{"groupVersion": "custom.metrics.k8s.io/v1beta1", "version": "v1beta1"}]
-    adapters.answers = {
+    adapters.responses = {
         "/apis": {"groups": [{"name": "custom.metrics.k8s.io", "versions": versions}, GROUP]},
         path: {"items": items},
     }

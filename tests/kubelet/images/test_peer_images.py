@@ -46,7 +46,7 @@ def test_nodes_that_list_the_image_are_asked_first_then_servers() -> None:
 
 
 class Writer:
-    """The part of a StreamWriter that an answer uses."""
+    """The part of a StreamWriter that a response uses."""
 
     def __init__(self) -> None:
         self.written = b""
@@ -66,27 +66,27 @@ def ctr(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
     return monkeypatch
 
 
-def answer(name: str) -> bytes:
+def respond(name: str) -> bytes:
     writer = Writer()
     images = LoadedImages(Path("containerd.sock"), VirtualClock())
     request = Request("GET", "/loadedImages", {"name": [name]}, ())
-    asyncio.run(images.answer(request, cast(asyncio.StreamWriter, writer)))
+    asyncio.run(images.respond(request, cast(asyncio.StreamWriter, writer)))
     return writer.written
 
 
 @pytest.mark.usefixtures("ctr")
 def test_only_loaded_images_are_given() -> None:
-    assert answer(LOADED).endswith(b"\r\n\r\n7\r\narchive\r\n0\r\n\r\n")
+    assert respond(LOADED).endswith(b"\r\n\r\n7\r\narchive\r\n0\r\n\r\n")
     for other in (PULLED, "docker.io/library/none:1", ""):
         with pytest.raises(Failure) as rejected:
-            answer(other)
+            respond(other)
         assert rejected.value.status == HTTPStatus.NOT_FOUND
 
 
 def test_truncated_archive_is_not_accepted_as_complete(ctr: pytest.MonkeyPatch) -> None:
     ctr.setenv("EXPORT_ENDS", "1")
     with pytest.raises(ConnectionError):
-        answer(LOADED)
+        respond(LOADED)
 
 
 @pytest.mark.parametrize(("path", "allowed"), [("/loadedImages", True), ("/pods", False), ("/loadedImagesX", False)])

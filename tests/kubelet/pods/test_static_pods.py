@@ -136,7 +136,7 @@ def test_static_pod_that_references_api_objects_is_rejected(text):
 
 
 class Page(BaseHTTPRequestHandler):
-    """Answers with `text` if the request has the right header."""
+    """Responds with `text` if the request has the right header."""
 
     text = ""
 

@@ -11,17 +11,17 @@ from kajitori.kubelet.probes.grpc import CHECK, probe_grpc
 _, SERVICE, METHOD = CHECK.split("/")
 
 
-async def probed(answer):
-    """The outcome for a server that gives this answer; None for one without the health service."""
+async def probed(response):
+    """The outcome for a server that gives this response; None for one without the health service."""
 
     async def check(request, context):
         assert dict(context.invocation_metadata())["user-agent"].startswith("kube-probe/1.")
-        if isinstance(answer, bytes):
-            return answer
-        await context.abort(answer, "why")
+        if isinstance(response, bytes):
+            return response
+        await context.abort(response, "why")
 
     server = grpc.aio.server()
-    if answer is not None:
+    if response is not None:
         handlers = {METHOD: grpc.unary_unary_rpc_method_handler(check)}
         server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler(SERVICE, handlers)])
     port = server.add_insecure_port("127.0.0.1:0")
@@ -33,7 +33,7 @@ async def probed(answer):
 
 
 @pytest.mark.parametrize(
-    ("answer", "passed", "message"),
+    ("response", "passed", "message"),
     [
         (b"\x08\x01", True, ""),
         (b"\x08\x02", False, 'service unhealthy (responded with "NOT_SERVING")'),
@@ -45,8 +45,8 @@ async def probed(answer):
         ),
     ],
 )
-def test_health_status_decides_the_result(answer, passed, message):
-    outcome = asyncio.run(probed(answer))
+def test_health_status_decides_the_result(response, passed, message):
+    outcome = asyncio.run(probed(response))
     assert (outcome.passed, outcome.message[: len(message)]) == (passed, message)
 
 

@@ -10,19 +10,19 @@ from kajitori.kubelet.probes.http import HttpRequest, ProbeError, probe_http, re
 from kajitori.kubelet.probes.prober import Ticker
 
 
-def served(answers, ask):
+def served(responses, ask):
     """Run `ask(port)` against a server that answers each path with the given bytes. Returns its result, and the
     requests."""
     heads = []
 
-    async def answer(reader, writer):
+    async def respond(reader, writer):
         head = await reader.readuntil(b"\r\n\r\n")
         heads.append(head.decode())
-        writer.write(answers[head.split()[1].decode()])
+        writer.write(responses[head.split()[1].decode()])
         writer.close()
 
     async def main():
-        async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        async with await asyncio.start_server(respond, "127.0.0.1", 0) as server:
             return await ask(server.sockets[0].getsockname()[1])
 
     return asyncio.run(main()), heads
@@ -32,7 +32,7 @@ OK = b"HTTP/1.1 200 OK\r\n\r\n"
 
 
 @pytest.mark.parametrize(
-    ("answer", "passed"),
+    ("response", "passed"),
     [
         (OK, True),
         (b"HTTP/1.1 200 OK\nServer: tiny\n\n", True),
@@ -47,11 +47,11 @@ OK = b"HTTP/1.1 200 OK\r\n\r\n"
         (b"", False),
     ],
 )
-def test_response_succeeds_as_for_gos_client(answer, passed):
+def test_response_succeeds_as_for_gos_client(response, passed):
     def ask(port):
         return probe_http(HttpRequest("http", "127.0.0.1", port, "/app/health"), SystemClock(), 30)
 
-    outcome, _ = served({"/app/health": answer, "/app/login": OK, "/app/health?ok=1": OK}, ask)
+    outcome, _ = served({"/app/health": response, "/app/login": OK, "/app/health?ok=1": OK}, ask)
     assert outcome.passed is passed, outcome
 
 
@@ -80,8 +80,8 @@ def test_redirect_to_another_host_is_reported_with_its_body():
     def ask(port):
         return probe_http(HttpRequest("http", "127.0.0.1", port, "/"), SystemClock(), 30)
 
-    answer = b"HTTP/1.1 302 Found\r\nLocation: http://0.0.0.0/\r\nContent-Length: 6\r\n\r\nFound."
-    outcome, _ = served({"/": answer}, ask)
+    response = b"HTTP/1.1 302 Found\r\nLocation: http://0.0.0.0/\r\nContent-Length: 6\r\n\r\nFound."
+    outcome, _ = served({"/": response}, ask)
     assert outcome.passed and outcome.warning == "Probe terminated redirects, Response body: Found."
 
 
@@ -113,13 +113,13 @@ def hook(port, scheme):
 @pytest.mark.parametrize("scheme", ["HTTP", "HTTPS"])
 def test_hook_accepts_any_status_code(scheme):
     """A server of plain HTTP that is asked for HTTPS answers in the middle of the greeting, and is asked again."""
-    answer = b"HTTP/1.1 404 Not Found\r\n\r\n"
+    response = b"HTTP/1.1 404 Not Found\r\n\r\n"
 
     async def serve(reader, writer):
         first = await reader.read(1)
         if first == b"G":
             agents.append((await reader.readuntil(b"\r\n\r\n")).decode().split("User-Agent: ")[1].split("/")[0])
-        writer.write(answer)
+        writer.write(response)
         writer.close()
 
     async def main():

@@ -1,4 +1,4 @@
-"""Credentials from programs, which are asked, and whose answers are cached, as upstream's agent does it."""
+"""Credentials from programs, which are asked, and whose responses are cached, as upstream's agent does it."""
 
 import asyncio
 import json
@@ -49,13 +49,13 @@ class Cloud:
         self.file, self._asked = folder / "providers.yaml", folder / "asked"
         self.programs = folder / "programs"
         self.programs.mkdir()
-        self.answers({"cacheKeyType": "Registry", "auth": {"*.cloud.test": {"username": "ann", "password": "pw"}}})
+        self.responds({"cacheKeyType": "Registry", "auth": {"*.cloud.test": {"username": "ann", "password": "pw"}}})
         config = {"apiVersion": "kubelet.config.k8s.io/v1", "kind": "CredentialProviderConfig"}
         self.file.write_text(json.dumps({**config, "providers": [{**PROVIDER, **provider}]}))
 
-    def answers(self, answer: Object, code: int = 0) -> None:
+    def responds(self, response: Object, code: int = 0) -> None:
         program = self.programs / "cloud"
-        text = json.dumps({"kind": "CredentialProviderResponse", "apiVersion": V1, **answer})
+        text = json.dumps({"kind": "CredentialProviderResponse", "apiVersion": V1, **response})
         program.write_text(f"#!/bin/sh\ncat >> {self._asked}\necho >> {self._asked}\necho '{text}'\nexit {code}\n")
         program.chmod(0o755)
 
@@ -84,7 +84,7 @@ def test_credentials_are_cached_by_the_responses_duration_and_key_type(tmp_path:
         assert len(cloud.asked) == 1
         assert await providers.places(POD, "us.cloud.test/app")
         await clock.advance(3601)
-        cloud.answers({"cacheKeyType": "Global", "cacheDuration": "0s", "auth": None})
+        cloud.responds({"cacheKeyType": "Global", "cacheDuration": "0s", "auth": None})
         assert not await providers.places(POD, IMAGE)
         assert not await providers.places(POD, IMAGE)
         assert len(cloud.asked) == 4, "nothing is kept of an answer that holds for no time"
@@ -102,7 +102,7 @@ def test_provider_gets_the_service_account_token_and_requested_annotations(tmp_p
         (asked,) = cloud.asked
         assert (asked["serviceAccountToken"], asked["serviceAccountAnnotations"]) == ("token for cloud", {"role": "r"})
         assert not await providers.places({**POD, "spec": {}}, IMAGE), "a static pod has no account"
-        cloud.answers(
+        cloud.responds(
             {"cacheKeyType": "Image", "auth": {"a.cloud.test": {"username": "", "password": "token for cloud"}}}
         )
         assert not await providers.places(POD, "a.cloud.test/app"), "what is of one pod would be given to others"
@@ -111,7 +111,7 @@ def test_provider_gets_the_service_account_token_and_requested_annotations(tmp_p
 
 
 @pytest.mark.parametrize(
-    ("answer", "code", "why"),
+    ("response", "code", "why"),
     [
         ({"cacheKeyType": "Image"}, 3, "exit status 3"),
         ({"cacheKeyType": "Pod"}, 0, "its cacheKeyType is not one of Image, Registry, Global"),
@@ -119,10 +119,10 @@ def test_provider_gets_the_service_account_token_and_requested_annotations(tmp_p
     ],
 )
 def test_failing_provider_loses_only_its_own_credentials(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture, answer: Object, code: int, why: str
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, response: Object, code: int, why: str
 ) -> None:
     cloud = Cloud(tmp_path)
-    cloud.answers(answer, code)
+    cloud.responds(response, code)
     assert asyncio.run(cloud.providers(VirtualClock()).places(POD, IMAGE)) == []
     assert f"credential provider cloud, for {IMAGE}: {why}" in caplog.text
 

@@ -117,12 +117,12 @@ def test_node_reports_runtime_features():
 
 def test_features_are_read_from_the_runtimes_status():
     conditions = [pb.RuntimeCondition(type=name, status=True) for name in ("RuntimeReady", "NetworkReady")]
-    answer = pb.StatusResponse(status=pb.RuntimeStatus(conditions=conditions))
-    assert runtime_health(answer) == RuntimeHealth()
-    answer.features.supplemental_groups_policy = True
+    response = pb.StatusResponse(status=pb.RuntimeStatus(conditions=conditions))
+    assert runtime_health(response) == RuntimeHealth()
+    response.features.supplemental_groups_policy = True
     features = pb.RuntimeHandlerFeatures(recursive_read_only_mounts=True, user_namespaces=True)
-    answer.runtime_handlers.append(pb.RuntimeHandler(features=features))
-    assert runtime_health(answer) == ABLE
+    response.runtime_handlers.append(pb.RuntimeHandler(features=features))
+    assert runtime_health(response) == ABLE
 
 
 def test_requested_features_reach_the_runtime():

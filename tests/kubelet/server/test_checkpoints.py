@@ -12,7 +12,7 @@ from kajitori.testing.node import fake_node, pod_object
 
 
 def asked(*wishes, reject=""):
-    """The answers, or the status and message of a rejection, for each method, path and timeout."""
+    """The responses, or the status and message of a rejection, for each method, path and timeout."""
 
     async def main():
         async with fake_node() as node:
@@ -20,29 +20,29 @@ def asked(*wishes, reject=""):
             if reject:
                 node.runtime.reject["checkpoint"] = reject
             checkpoints = Checkpoints(node.kubelet, Lookup(node.kubelet, node.clock), node.clock)
-            answers = []
+            responses = []
             for method, path, timeout in wishes:
                 request = Request(method, f"/checkpoint/{path}", {"timeout": [timeout]} if timeout else {}, ())
                 try:
-                    answers.append(json.loads((await checkpoints.answer(request, path.split("/"))).body))
+                    responses.append(json.loads((await checkpoints.respond(request, path.split("/"))).body))
                 except Failure as failure:
-                    answers.append((int(failure.status), failure.message))
-            return answers, node.runtime.done("checkpoint")
+                    responses.append((int(failure.status), failure.message))
+            return responses, node.runtime.done("checkpoint")
 
     return asyncio.run(main())
 
 
 def test_an_archive_is_named_for_its_container_and_time():
-    (answer,), ((name, archive, timeout_s),) = asked(("POST", "default/web/main", "30"))
-    assert answer["items"][0].endswith(f"/checkpoints/{archive}")
+    (response,), ((name, archive, timeout_s),) = asked(("POST", "default/web/main", "30"))
+    assert response["items"][0].endswith(f"/checkpoints/{archive}")
     assert archive.startswith("checkpoint-web_default-main-20") and archive.endswith("Z.tar")
     assert (name, timeout_s) == ("main", 30)
 
 
 def test_runtime_without_checkpoint_support_is_quoted():
     rejection = "rpc error: code = Unimplemented desc = unknown method CheckpointContainer"
-    (answer,), _ = asked(("POST", "default/web/main", ""), reject=rejection)
-    assert answer == (500, f"checkpointing of default/web/main failed ({rejection})")
+    (response,), _ = asked(("POST", "default/web/main", ""), reject=rejection)
+    assert response == (500, f"checkpointing of default/web/main failed ({rejection})")
 
 
 @pytest.mark.parametrize(
@@ -56,6 +56,6 @@ def test_runtime_without_checkpoint_support_is_quoted():
     ],
 )
 def test_invalid_requests_are_rejected(wish, status, said):
-    (answer,), done = asked(wish)
-    assert answer[0] == status and said in answer[1]
+    (response,), done = asked(wish)
+    assert response[0] == status and said in response[1]
     assert not done

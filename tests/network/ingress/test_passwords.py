@@ -1,4 +1,4 @@
-"""Basic authentication: the forms of hashes, and the answers to right and wrong passwords."""
+"""Basic authentication: the forms of hashes, and the responses to right and wrong passwords."""
 
 import asyncio
 import base64

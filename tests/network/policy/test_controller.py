@@ -142,12 +142,12 @@ def test_while_the_kernel_rejects_everything_only_pods_with_policies_wait(monkey
         bench.kernel.unknown = f"table ip {TABLE} {{"
         await bench.policy("deny", {"matchLabels": {"app": "web"}})
         web, other = await bench.pod("web", app="web"), await bench.pod("other")
-        answers = [
+        responses = [
             asyncio.ensure_future(bench.keeper.admit(pod, [f"10.244.0.{number}"]))
             for number, pod in enumerate((web, other), start=2)
         ]
         await bench.plane.virtual.advance(START_TIMEOUT_S + 1)
-        assert [answer.result() for answer in answers] == [
+        assert [response.result() for response in responses] == [
             "its NetworkPolicies are not enforced yet: deny",
             "",
         ]

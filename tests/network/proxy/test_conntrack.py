@@ -9,8 +9,8 @@ DNS = ("10.96.0.10", 53)
 WANTED = {DNS: frozenset({("10.244.0.2", 53)}), ("", 30053): frozenset({("10.244.0.2", 53)})}
 
 
-def flow(destination: tuple[str, int], answerer: tuple[str, int], protocol: int = socket.IPPROTO_UDP) -> Flow:
-    return Flow(protocol, destination, answerer)
+def flow(destination: tuple[str, int], responder: tuple[str, int], protocol: int = socket.IPPROTO_UDP) -> Flow:
+    return Flow(protocol, destination, responder)
 
 
 def test_a_flow_answered_by_a_dead_endpoint_is_stale() -> None:
@@ -48,7 +48,7 @@ def test_a_kernel_message_becomes_a_flow() -> None:
     reply = endpoints("10.244.0.9", "10.244.0.5", 53, 4000)
     found = parse_flow(b"\x02\0\0\0" + attribute(0x8001, original) + attribute(0x8002, reply))
     assert found is not None
-    assert (found.protocol, found.destination, found.answerer) == (17, DNS, ("10.244.0.9", 53))
+    assert (found.protocol, found.destination, found.responder) == (17, DNS, ("10.244.0.9", 53))
     assert found.identity == attribute(0x8001, original)
 
 
@@ -73,5 +73,5 @@ def test_flows_of_ipv6_are_read_too() -> None:
     body = b"\x0a\0\0\0" + attribute(0x8001, side("fd00::5", "fd00::a")) + attribute(0x8002, side("fd00::9", "fd00::5"))
     found = parse_flow(body, IPV6)
     assert found is not None
-    assert (found.destination, found.answerer) == (("fd00::a", 53), ("fd00::9", 53))
+    assert (found.destination, found.responder) == (("fd00::a", 53), ("fd00::9", 53))
     assert parse_flow(body) is None

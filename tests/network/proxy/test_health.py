@@ -10,7 +10,7 @@ import pytest
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import Metrics
-from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.http_messages import Request, Response
 from kajitori.network.proxy.health import LATE_AFTER_S, ProxyHealth
 from kajitori.network.proxy.health_checks import _CheckPort
 from kajitori.network.proxy.metrics import ProxyMetrics
@@ -21,7 +21,7 @@ NODE: dict[str, Any] = {"metadata": {"name": "one"}}
 LEAVING = {"metadata": {"name": "one"}, "spec": {"taints": [{"key": "ToBeDeletedByClusterAutoscaler"}]}}
 
 
-def ask(health: ProxyHealth, *, of_node: bool) -> Answer:
+def ask(health: ProxyHealth, *, of_node: bool) -> Response:
     metrics = ProxyMetrics(VirtualClock())
     return asyncio.run(health.page(metrics.healthz, of_node=of_node)(ASKED))  # type: ignore[arg-type]
 
@@ -54,9 +54,9 @@ def test_stalled_sync_is_reported_as_unhealthy() -> None:
 def test_health_check_reports_the_local_endpoint_count() -> None:
     clock = VirtualClock()
     port = _CheckPort(clock, ObjectKey("shop", "web"), ProxyHealth(clock, lambda: NODE))
-    assert asyncio.run(port.answer(ASKED)).status == HTTPStatus.SERVICE_UNAVAILABLE
+    assert asyncio.run(port.respond(ASKED)).status == HTTPStatus.SERVICE_UNAVAILABLE
     port.local_endpoints = 2
-    found = asyncio.run(port.answer(ASKED))
+    found = asyncio.run(port.respond(ASKED))
     assert (found.status, found.headers["X-Load-Balancing-Endpoint-Weight"]) == (HTTPStatus.OK, "2")
     assert json.loads(found.body)["service"] == {"namespace": "shop", "name": "web"}
 

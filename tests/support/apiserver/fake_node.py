@@ -118,8 +118,8 @@ class World:
             writer.close()
 
 
-def answering(wire: bytes) -> Serve:
-    """A kubelet that gives everybody the same answer."""
+def responding(wire: bytes) -> Serve:
+    """A kubelet that gives everybody the same response."""
 
     async def serve(head: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(wire)

@@ -63,10 +63,10 @@ async def _codes(world: World, resource: Resource, subresource: str, verb: str) 
     if content_type:
         body = [] if verb == "json" else _document(world, resource, subresource, name)
     query = "" if verb == "get" else "?dryRun=All" + ("&fieldManager=m" if verb != "delete" else "")
-    answers = [
+    responses = [
         await world.ask(user, method, path + query, body, content_type=content_type) for user in ("changer", "maker")
     ]
-    return " ".join(str(answer.status) for answer in answers)
+    return " ".join(str(response.status) for response in responses)
 
 
 def _title(resource: Resource, subresource: str) -> str:

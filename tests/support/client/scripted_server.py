@@ -17,7 +17,7 @@ class Request:
 
 
 class Server:
-    """Answers with the bytes that `handler` writes; records every request and the connection it came on."""
+    """Responds with the bytes that `handler` writes; records every request and the connection it came on."""
 
     def __init__(self, handler: Handler) -> None:
         self.handler = handler
@@ -46,13 +46,13 @@ class Server:
             writer.close()
 
 
-def answer(document: object, status: str = "200 OK") -> bytes:
+def respond(document: object, status: str = "200 OK") -> bytes:
     body = orjson.dumps(document)
     return f"HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
 
 
-def replying(*answers: bytes) -> Handler:
-    left = list(answers)
+def replying(*responses: bytes) -> Handler:
+    left = list(responses)
 
     async def handle(request: Request, writer: asyncio.StreamWriter) -> None:
         writer.write(left.pop(0) if len(left) > 1 else left[0])

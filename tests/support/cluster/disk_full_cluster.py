@@ -36,9 +36,9 @@ def fill_and_recover(cluster: Cluster, up: tuple[str, ...]) -> None:
                 file.write(bytes(4096))
         except OSError:
             pass
-    answer = rejected(cluster, "d")
-    assert "the disk is full" in answer, answer
-    assert str(cluster.data_dir) in answer, answer
+    response = rejected(cluster, "d")
+    assert "the disk is full" in response, response
+    assert str(cluster.data_dir) in response, response
     assert present(cluster) == acknowledged
     status = cluster.status()
     assert status["api"] == "ok"

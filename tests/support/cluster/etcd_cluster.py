@@ -51,9 +51,9 @@ class EtcdCluster:
 
     def wait(self, query: str = "") -> None:
         """Wait until etcd answers a consistent read."""
-        asyncio.run(self._answer(self.url + query))
+        asyncio.run(self._respond(self.url + query))
 
-    async def _answer(self, url: str) -> None:
+    async def _respond(self, url: str) -> None:
         wait = Wait("etcd's answer to a consistent read", 20)
         while True:
             store = await open_storage(url)

@@ -39,7 +39,7 @@ from kajitori.kubelet.runtime.containerd import import_archive
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.podnet.cni import PodNetwork, PodNetworkConfig
 from kajitori.testing.cluster import ControlPlane
-from tools.harness.cluster import ANSWER_S, LIMIT_S, Late, Wait, eventually
+from tools.harness.cluster import LIMIT_S, RESPONSE_S, Late, Wait, eventually
 
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x00020000
 IMAGE = "busybox:test"
@@ -195,11 +195,11 @@ class Node:
         """GET a path of the node's own API: status and body."""
         reader, writer = await self.connect(identity)
         writer.write(f"GET {path} HTTP/1.1\r\nHost: node\r\n\r\n".encode())
-        answer = await reader.read()
+        response = await reader.read()
         while more := await reader.read():
-            answer += more
+            response += more
         writer.close()
-        head, _, body = answer.partition(b"\r\n\r\n")
+        head, _, body = response.partition(b"\r\n\r\n")
         return int(head.split()[1]), unchunked(body) if b"chunked" in head else body
 
     def check(self) -> None:
@@ -263,7 +263,7 @@ class Node:
 
 async def output_of(node: Node, pod: str, *command: str, container: str = "main") -> str:
     worker = next(w for w in node.kubelet.workers.values() if w.state.pod["metadata"]["name"] == pod)
-    result = await node.kubelet.runtime.exec_sync(worker.state.latest(container).id, list(command), ANSWER_S)
+    result = await node.kubelet.runtime.exec_sync(worker.state.latest(container).id, list(command), RESPONSE_S)
     return (result.stdout + result.stderr).decode()
 
 

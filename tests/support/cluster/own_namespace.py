@@ -17,9 +17,9 @@ def container(script: str = "exec sleep 1000", name: str = "main", **fields: Any
     return {"name": name, "image": IMAGE, "command": ["sh", "-c", script], **fields}
 
 
-def http_server(answer: str = "os.hostname()", port: int = 8080) -> str:
+def http_server(response: str = "os.hostname()", port: int = 8080) -> str:
     """A script for a server that answers every request with a JavaScript expression, which may use `request`."""
-    code = f"require('http').createServer((request, r) => r.end({answer})).listen({port})"
+    code = f"require('http').createServer((request, r) => r.end({response})).listen({port})"
     return f"exec node -e \"const os = require('os'); {code}\""
 
 

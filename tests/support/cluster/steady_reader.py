@@ -3,7 +3,7 @@
     python steady_reader.py HOST PATH ADDRESS...
 
 Each address has two clients: one keeps its connection, the other makes a new one for each request. The output is a JSON
-document with the number of answers and the description of each failure, by address, and the longest time that an
+document with the number of responses and the description of each failure, by address, and the longest time that an
 answer took.
 """
 
@@ -54,7 +54,7 @@ def main(host: str, path: str, *addresses: str) -> None:
     stop.set()
     for thread in threads:
         thread.join()
-    counts = {address: len(answers) for address, answers in served.items()}
+    counts = {address: len(responses) for address, responses in served.items()}
     slowest_s = max((time_s for times in served.values() for time_s in times), default=0.0)
     failures = {each: found for each, found in lost.items() if found}
     print(json.dumps({"served": counts, "lost": failures, "slowest_s": slowest_s}))  # noqa: T201

@@ -79,7 +79,7 @@ class ApiProcess:
 
 
 class Ledger:
-    """The writers' records. `unsure` are writes without an answer, which may or may not have been applied."""
+    """The writers' records. `unsure` are writes without a response, which may or may not have been applied."""
 
     def __init__(self) -> None:
         self.known: dict[str, tuple[int, str] | None] = {}

@@ -68,8 +68,8 @@ class Web:
         loop = f'for target in {pairs}; do for i in $(seq {times}); do echo "$target $({request})"; done; done'
         found: dict[str, set[str]] = {target: set() for target in targets}
         for line in self.run_in(pod, loop).splitlines():
-            address, port, *answer = line.split()
-            found[f"{address}:{port}"] |= {" ".join(answer)} - {""}
+            address, port, *response = line.split()
+            found[f"{address}:{port}"] |= {" ".join(response)} - {""}
         return found
 
 

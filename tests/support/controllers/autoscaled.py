@@ -61,7 +61,7 @@ class Adapters:
         self.api, self.clock, self.usage = loops.api, loops.clock, "100m"
         self.load_m = 0
         """The load that all pods share, in thousandths of a core; without one, each pod uses `usage`."""
-        self.answers: dict[str, Any] = {}
+        self.responses: dict[str, Any] = {}
         """Answers of adapters by path."""
         self.asked: list[tuple[str, dict[str, list[str]]]] = []
         raw, get, update = self.api.raw, self.api.get, self.api.update
@@ -70,9 +70,9 @@ class Adapters:
             url = urlsplit(path)
             if url.path.startswith("/apis/metrics.k8s.io"):
                 return 200, {}, orjson.dumps({"items": [self._of(pod) for pod in self.api.all(POD)]})
-            if url.path in self.answers:
+            if url.path in self.responses:
                 self.asked.append((url.path, parse_qs(url.query)))
-                return 200, {}, orjson.dumps(self.answers[url.path])
+                return 200, {}, orjson.dumps(self.responses[url.path])
             return await raw(method, path, body, headers)
 
         async def with_scale(resource: Any, name: str, namespace: Any = None, *, subresource: Any = None) -> Any:

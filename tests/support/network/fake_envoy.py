@@ -104,8 +104,8 @@ class FakeEnvoy:
                 else:
                     held[name] = item
                     self._ask(agent, item)
-            answer: dict[str, Any] = {"type_url": response.kind, "response_nonce": response.nonce}
-            agent.receive(answer | ({"error_detail": {"message": f"not {bad}"}} if bad else {}))
+            reply: dict[str, Any] = {"type_url": response.kind, "response_nonce": response.nonce}
+            agent.receive(reply | ({"error_detail": {"message": f"not {bad}"}} if bad else {}))
 
     def _ask(self, agent: DeltaStream, item: Item) -> None:
         for kind, name in set(_referred(item.source, item.source.get("name", ""))):

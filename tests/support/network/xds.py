@@ -25,15 +25,15 @@ async def exchange(agent: DeltaStream, *, rejects: Sequence[str] = (), kind: str
             response = await asyncio.wait_for(agent.next_response(), 0.01)
             word = response.kind.rpartition(".")[2]
             found += [f"+{word} {name}" for name in response.items] + [f"-{word} {name}" for name in response.removed]
-            answer: dict[str, Any] = {"type_url": response.kind, "response_nonce": response.nonce}
+            reply: dict[str, Any] = {"type_url": response.kind, "response_nonce": response.nonce}
             if response.kind == CLUSTERS:
                 agent.receive({"type_url": ENDPOINTS, "resource_names_subscribe": list(response.items)})
             if response.kind == SCOPES:
                 wishes = {"resource_names_subscribe": response.items, "resource_names_unsubscribe": response.removed}
                 agent.receive({"type_url": ROUTES, **wishes})
             if kind in ("", response.kind) and not set(rejects).isdisjoint(response.items):
-                answer["error_detail"] = {"message": "no"}
-            agent.receive(answer)
+                reply["error_detail"] = {"message": "no"}
+            agent.receive(reply)
     return found
 
 

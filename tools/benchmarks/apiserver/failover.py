@@ -54,7 +54,7 @@ FAULTS = (
 
 
 @dataclass(slots=True)
-class Answers:
+class Responses:
     """The times at which the client's writes were answered."""
 
     times_s: list[float] = field(default_factory=list)
@@ -81,19 +81,19 @@ def measure(lab: "Laboratory", rounds: int) -> Iterator[Measurement]:
     command = worker.command(
         "env", f"PYTHONPATH={ROOT}", "python", "-m", "tools.benchmarks.apiserver.failover_client", _KUBECONFIG
     )
-    answers, pause = Answers(), threading.Event()
+    responses, pause = Responses(), threading.Event()
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as client:
-        threading.Thread(target=answers.follow, args=(client,), daemon=True).start()
+        threading.Thread(target=responses.follow, args=(client,), daemon=True).start()
         try:
             for fault in FAULTS:
                 stops = []
                 for _ in range(rounds):
                     _settle(lab)
                     server = lab.machines[_used(worker)]
-                    since = len(answers.times_s)
+                    since = len(responses.times_s)
                     fault.begin(server)
                     pause.wait(WATCHED_S)
-                    stops.append(answers.longest_s(since - 1))
+                    stops.append(responses.longest_s(since - 1))
                     fault.end(server)
                 yield Measurement(
                     f"writes stand still when {fault.name} (p50)", statistics.median(stops), "s", fault.goal_s

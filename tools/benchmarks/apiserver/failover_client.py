@@ -1,4 +1,4 @@
-"""Writes through the switch of a joined machine without a pause, and prints the time of each answer.
+"""Writes through the switch of a joined machine without a pause, and prints the time of each response.
 
 python -m tools.benchmarks.apiserver.failover_client KUBECONFIG
 """

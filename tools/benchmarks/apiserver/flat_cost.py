@@ -91,7 +91,7 @@ class Meter:
     async def call(self, method: str, path: str, body: bytes = b"") -> bytes:
         headers = {"content-type": "application/json", "user-agent": "bench"}
         query = Query("gracePeriodSeconds=0" if method == "DELETE" else "")
-        response = await self._server.answer(Request(method, path, query, headers, body), ADMIN)
+        response = await self._server.respond(Request(method, path, query, headers, body), ADMIN)
         assert response.status < 300, response.body
         return response.body
 
@@ -142,7 +142,7 @@ class Meter:
         drains = []
         for field in fields:
             query = Query(f"watch=1&resourceVersion={revision}{field}")
-            response = await self._server.answer(Request("GET", "/api/v1/pods", query, {"user-agent": "bench"}), ADMIN)
+            response = await self._server.respond(Request("GET", "/api/v1/pods", query, {"user-agent": "bench"}), ADMIN)
             assert response.source is not None
             drain = Drain()
             response.source.start(drain)

@@ -1,4 +1,4 @@
-"""Measures how many requests a Kubernetes API server answers, for any server: `./run bench --server URL --token T`.
+"""Measures how many requests a Kubernetes API server responds, for any server: `./run bench --server URL --token T`.
 
 Without a server, this starts its own: TLS, RBAC, every admission plugin, and SQLite that syncs each commit. The load
 runs on the same machine, so compare figures only within one run.
@@ -133,7 +133,7 @@ class Load:
         return _Cost(self._pid)
 
     async def _fan_out(self, watchers: int, events: int) -> Rate:
-        """Send every event to every watcher. The delay is the time from the create's answer to the receipt."""
+        """Send every event to every watcher. The delay is the time from the create's response to the receipt."""
         since = orjson.loads(await fetch(self._target, "GET", f"{_MAPS}?limit=1"))["metadata"]["resourceVersion"]
         audience = Audience(watchers, events)
         watch = self._target.request("GET", f"{_MAPS}?watch=1&resourceVersion={since}&timeoutSeconds=600")
@@ -147,7 +147,7 @@ class Load:
 
         def make() -> bytes | None:
             if creator.latencies_s:
-                audience.answered_s.append(time.perf_counter())
+                audience.responded_s.append(time.perf_counter())
             return next(requests, None)
 
         began_s = time.perf_counter()
@@ -178,7 +178,7 @@ class Audience:
     def __init__(self, watchers: int, events: int) -> None:
         self._waiting = watchers
         self._events = events
-        self.answered_s: list[float] = []
+        self.responded_s: list[float] = []
         self.delays_s: list[float] = []
         self.all_seen = asyncio.Event()
 
@@ -189,7 +189,7 @@ class Audience:
             nonlocal seen, last
             now_s = time.perf_counter()
             for _ in range((last + data).count(b"}\n")):
-                self.delays_s.append(max(0.0, now_s - self.answered_s[seen]) if seen < len(self.answered_s) else 0.0)
+                self.delays_s.append(max(0.0, now_s - self.responded_s[seen]) if seen < len(self.responded_s) else 0.0)
                 seen += 1
             last = b"}" if data.endswith(b"}") else b""
             if seen >= self._events:

@@ -1,4 +1,5 @@
-"""Measures how long a large answer delays other requests, and its costs: CPU, and the longest pause of the event loop.
+"""Measures how long a large response delays other requests, and its costs: CPU, and the longest pause of the event
+loop.
 
     ./run bench pauses [--definitions N] [--megabytes N] [--rounds N]
 
@@ -67,7 +68,7 @@ async def _late(worst: list[float]) -> None:
 
 
 async def _ask(port: int, token: str, path: str, *headers: str) -> tuple[float, float, float, int]:
-    """The seconds until the answer, the CPU seconds, the longest pause in seconds, and the answer's size."""
+    """The seconds until the response, the CPU seconds, the longest pause in seconds, and the response's size."""
     worst = [0.0]
     watching = asyncio.create_task(_late(worst))
     await asyncio.sleep(0.05)

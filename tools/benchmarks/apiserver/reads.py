@@ -69,7 +69,7 @@ def _request(token: str) -> bytes:
 
 
 def one_by_one(server: ApiServer, data: bytes, token: str, count: int, stages: Stages) -> None:
-    """Run the steps of an answer one after the other."""
+    """Run the steps of a response one after the other."""
     first = Incoming()
     first.method, first.body = "GET", []
     first.headers = Headers({"authorization": f"Bearer {token}", "accept": "application/json"})
@@ -102,7 +102,7 @@ def _head(response: Response, date: encoding.DateHeader) -> bytes:
 
 
 def whole(server: ApiServer, data: bytes, count: int) -> float:
-    """Microseconds of CPU for one request, from its bytes to its answer."""
+    """Microseconds of CPU for one request, from its bytes to its response."""
     connection = HttpConnection(_Server(server))
     connection.connection_made(_Discard())
     connection.data_received(data)
@@ -118,8 +118,10 @@ async def token_of_user(server: ApiServer) -> str:
     await server.objects.create(core.SERVICE_ACCOUNT, account)
     path = f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts/bench/token"
     body = orjson.dumps({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}})
-    answer = await server.answer(Request("POST", path, headers={"content-type": "application/json"}, body=body), USER)
-    return str(orjson.loads(answer.body)["status"]["token"])
+    response = await server.respond(
+        Request("POST", path, headers={"content-type": "application/json"}, body=body), USER
+    )
+    return str(orjson.loads(response.body)["status"]["token"])
 
 
 async def _measure(count: int) -> None:

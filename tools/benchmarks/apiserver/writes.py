@@ -198,7 +198,7 @@ async def together(server: ApiServer, resource: Resource, bodies: list[bytes]) -
 
     async def worker() -> None:
         for body in left:
-            response = await server.answer(Request("POST", path, headers=_HEADERS, body=body), USER)
+            response = await server.respond(Request("POST", path, headers=_HEADERS, body=body), USER)
             assert response.status == 201, response.body
 
     return await _cpu_us(worker, len(bodies))
@@ -218,8 +218,10 @@ async def bound_and_running(server: ApiServer, count: int, base: int) -> tuple[f
             for name in left:
                 body = json.dumps({**document, "metadata": {"name": name}}).encode()
                 headers = {**_HEADERS, "content-type": media}
-                answer = await server.answer(Request(method, f"{root}/{name}/{part}", headers=headers, body=body), USER)
-                assert answer.status in (200, 201), answer.body
+                response = await server.respond(
+                    Request(method, f"{root}/{name}/{part}", headers=headers, body=body), USER
+                )
+                assert response.status in (200, 201), response.body
 
         return await _cpu_us(worker, count)
 

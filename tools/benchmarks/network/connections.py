@@ -15,15 +15,15 @@ PORT = 7000
 GIVE_UP_S = 60.0
 
 
-def answer(address: str) -> bytes:
+def respond(address: str) -> bytes:
     with socket.create_connection((address, PORT), timeout=5) as connection:
         return connection.recv(64)
 
 
-def _answer_if_any(address: str) -> bytes:
+def _response_if_any(address: str) -> bytes:
     """Nothing when the connection fails, as it may while rules change."""
     try:
-        return answer(address)
+        return respond(address)
     except OSError:
         return b""
 
@@ -41,7 +41,7 @@ def ask(address: str, count: int) -> float:
     took = []
     for _ in range(count):
         began_s = time.perf_counter()
-        answer(address)
+        respond(address)
         took.append(time.perf_counter() - began_s)
     return statistics.median(took) * 1e6
 
@@ -50,9 +50,9 @@ def watch() -> None:
     """Times are of the monotonic clock, which all processes of a machine share."""
     for line in sys.stdin:
         address = line.strip()
-        before, until_s = answer(address), time.monotonic() + GIVE_UP_S
+        before, until_s = respond(address), time.monotonic() + GIVE_UP_S
         print("ready", flush=True)
-        while _answer_if_any(address) in (before, b"") and time.monotonic() < until_s:
+        while _response_if_any(address) in (before, b"") and time.monotonic() < until_s:
             time.sleep(0.0005)
         print(time.monotonic(), flush=True)
 

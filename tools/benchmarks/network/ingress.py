@@ -39,7 +39,7 @@ HTTP = """events {{ worker_connections 4096; }}
 http {{ access_log off; keepalive_requests 1000000; {paths}{servers} }}
 """
 TEMPORARY = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
-ANSWERS = f"server {{ listen {ADDRESS}:{BEHIND_PORT}; location / {{ return 200 'hello'; }} }}"
+RESPONSES = f"server {{ listen {ADDRESS}:{BEHIND_PORT}; location / {{ return 200 'hello'; }} }}"
 PASSES_ON = f"""upstream behind {{ server {ADDRESS}:{BEHIND_PORT}; keepalive {CONNECTIONS}; }}
 server {{
   listen {ADDRESS}:{NGINX_PORT};
@@ -49,7 +49,7 @@ server {{
 
 
 def declare(cluster: Cluster) -> None:
-    """A Service whose endpoint is the nginx that answers, and an Ingress for it."""
+    """A Service whose endpoint is the nginx that responds, and an Ingress for it."""
     port = {"name": "http", "port": BEHIND_PORT}
     backend = {"service": {"name": "web", "port": {"name": "http"}}}
     paths = {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}
@@ -196,7 +196,7 @@ def main() -> None:
         kubeconfig = folder / "kubeconfig"
         kubeconfig.write_text(cluster.kubeconfig.read_text())
         with (
-            nginx(arguments.nginx, folder, "behind", ANSWERS),
+            nginx(arguments.nginx, folder, "behind", RESPONSES),
             nginx(arguments.nginx, folder, "proxy", PASSES_ON) as pid,
             bare_envoy(folder) as bare_pid,
         ):

@@ -16,7 +16,7 @@ STRETCH = 32
 def serve() -> None:
     """Swallow everything, or, if the first byte is `e`, return every byte."""
 
-    def answer(connection: socket.socket) -> None:
+    def respond(connection: socket.socket) -> None:
         with connection, suppress(OSError):
             buffer = bytearray(CHUNK_BYTES)
             if connection.recv(1) == b"e":
@@ -28,7 +28,7 @@ def serve() -> None:
 
     with socket.create_server(("", PORT)) as server:
         while True:
-            threading.Thread(target=answer, args=(server.accept()[0],), daemon=True).start()
+            threading.Thread(target=respond, args=(server.accept()[0],), daemon=True).start()
 
 
 def send(address: str, seconds: float) -> float:
@@ -47,7 +47,7 @@ def send(address: str, seconds: float) -> float:
 
 
 def echo(address: str, times: int = 2000) -> float:
-    """The median time to an answer, in microseconds."""
+    """The median time to a response, in microseconds."""
     with socket.create_connection((address, PORT)) as connection:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection.send(b"e")

@@ -1,4 +1,4 @@
-"""How far the API server's answers agree with upstream's, as a table in `docs/conformance.md`.
+"""How far the API server's responses agree with upstream's, as a table in `docs/conformance.md`.
 
     python -m tools.compare.conformance.agreement PROGRAM FILE...
 
@@ -71,7 +71,7 @@ AS_RECORDED = (
     *("--disable-admission-plugins", "ServiceAccount"),
     "--allow-privileged=false",
 )
-"""The options with which upstream's server ran when its answers were recorded (see the README of the recordings). It
+"""The options with which upstream's server ran when its responses were recorded (see the README of the recordings). It
 ran alone: with controllers, a status might or might not have been written before the next request.
 """
 

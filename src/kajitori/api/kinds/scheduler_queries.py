@@ -12,7 +12,7 @@ from kajitori.api.resource import Resource
 GROUP, VERSION = "why.kajitori.io", "v1"
 EXPLANATION = Resource(group=GROUP, version=VERSION, kind="Explanation", plural="explanations")
 QUERY = Resource(group=GROUP, version=VERSION, kind="Query", plural="queries", namespaced=False)
-ANSWER = Resource(group=GROUP, version=VERSION, kind="Answer", plural="answers", namespaced=False)
+RESPONSE = Resource(group=GROUP, version=VERSION, kind="Answer", plural="answers", namespaced=False)
 
 TRIAL_PODS_MAX = 5000
 """The most pods that one trial places."""

@@ -175,7 +175,7 @@ _IN_PATH: dict[str, tuple[int, Encoder]] = {
     "type": (5, _text),
     "uniqueItems": (19, number_field),
 }
-_ANSWER: dict[str, tuple[int, Encoder]] = {"description": (1, _text), "schema": (2, _within(1, _schema))}
+_RESPONSE: dict[str, tuple[int, Encoder]] = {"description": (1, _text), "schema": (2, _within(1, _schema))}
 _OPERATION: dict[str, tuple[int, Encoder]] = {
     "tags": (1, _each(_text)),
     "summary": (2, _text),
@@ -184,7 +184,7 @@ _OPERATION: dict[str, tuple[int, Encoder]] = {
     "produces": (6, _each(_text)),
     "consumes": (7, _each(_text)),
     "parameters": (8, _each(_parameter)),
-    "responses": (9, _named(1, _within(1, _one(_ANSWER, 5)))),
+    "responses": (9, _named(1, _within(1, _one(_RESPONSE, 5)))),
     "schemes": (10, _each(_text)),
     "deprecated": (11, number_field),
 }

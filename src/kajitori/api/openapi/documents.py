@@ -112,7 +112,7 @@ def _path_item(path: Path, schemas: dict[str, Object]) -> Object:
 def _operation(operation: Operation, schemas: dict[str, Object]) -> Object:
     given: Object = {"$ref": V3 + operation.gives} if operation.gives in schemas else TEXT
     content = {name: {"schema": given} for name in operation.produces}
-    answers: Object = {code: {"description": WORDS[code], "content": content} for code in operation.codes}
+    responses: Object = {code: {"description": WORDS[code], "content": content} for code in operation.codes}
     document = common(operation)
     if operation.parameters:
         document["parameters"] = [_parameter_3(parameter) for parameter in operation.parameters]
@@ -121,7 +121,7 @@ def _operation(operation: Operation, schemas: dict[str, Object]) -> Object:
         document["requestBody"] = {"content": {name: {"schema": taken} for name in operation.consumes}}
         if operation.takes_required:
             document["requestBody"]["required"] = True
-    return document | {"responses": answers | UNAUTHORIZED} | extensions(operation)
+    return document | {"responses": responses | UNAUTHORIZED} | extensions(operation)
 
 
 def common(operation: Operation) -> Object:

@@ -31,7 +31,7 @@ _CONNECTED = {
 }
 """Methods of the subresources that are proxied to a node."""
 _USE_LIST = "deprecated: use the 'watch' parameter with a list operation instead"
-_ANSWERS = {"post": ("200", "201", "202"), "put": ("200", "201"), "delete": ("200", "202")}
+_RESPONSES = {"post": ("200", "201", "202"), "put": ("200", "201"), "delete": ("200", "202")}
 
 
 def paths_of(resources: Iterable[Resource]) -> list[Path]:
@@ -83,7 +83,7 @@ class _Kind:
     def _operation(self, method: str, action: str, name: str, description: str, **details: Any) -> Operation:
         """`name` is the operation's id with `{}` in place of the group and version."""
         details.setdefault("gvk", self._gvk)
-        details.setdefault("codes", _ANSWERS.get(method, ("200",)))
+        details.setdefault("codes", _RESPONSES.get(method, ("200",)))
         details.setdefault("consumes", DOCUMENT if self._custom else (ANY,))
         return Operation(
             method=method,

@@ -175,10 +175,10 @@ def _operation(operation: Operation, definitions: Collection[str]) -> Object:
         body: Object = {"name": "body", "in": "body", "schema": taken}
         parameters.append(body | ({"required": True} if operation.takes_required else {}))
         parameters.sort(key=lambda parameter: (parameter["name"], parameter["in"]))
-    answers: Object = {code: {"description": WORDS[code], "schema": schema} for code in operation.codes}
+    responses: Object = {code: {"description": WORDS[code], "schema": schema} for code in operation.codes}
     document = common(operation) | {"produces": list(operation.produces), "schemes": ["https"]}
     if operation.consumes:
         document["consumes"] = list(operation.consumes)
     if parameters:
         document["parameters"] = parameters
-    return document | {"responses": answers | UNAUTHORIZED} | extensions(operation)
+    return document | {"responses": responses | UNAUTHORIZED} | extensions(operation)

@@ -43,7 +43,7 @@ def not_registered(kind: Any, api_version: Any, scheme: str = "pkg/api/legacysch
 
 
 def broken(why: str) -> StatusError:
-    """The error for a patch that contradicts the schema. Upstream answers 500 without a reason."""
+    """The error for a patch that contradicts the schema. Upstream responds 500 without a reason."""
     return StatusError(why)
 
 

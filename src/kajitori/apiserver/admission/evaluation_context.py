@@ -44,7 +44,7 @@ class EvaluationContext:
     old: Object | None
     namespace: Object | None
     around: AdmissionDependencies
-    answers: dict[Any, Any]
+    responses: dict[Any, Any]
     """Authorization checks that were already answered."""
     params: Object | None = None
 

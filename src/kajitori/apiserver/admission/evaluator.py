@@ -6,7 +6,7 @@ from typing import Any
 
 from kajitori.api.cel.costs import CALL_LIMIT
 from kajitori.api.cel.errors import EVENT_LOOP_COST_MAX, SoftLimitReached
-from kajitori.api.cel.library.authorizer import Answer, Answers, AuthorizationPending, Query, decided
+from kajitori.api.cel.library.authorizer import AuthorizationPending, Query, Response, Responses, decided
 from kajitori.api.cel.library.authorizer import Authorizer as AuthorizerValue
 from kajitori.api.expressions.compiled import Expression
 from kajitori.api.expressions.declarations import (
@@ -48,7 +48,7 @@ class Evaluator:
 
     def __init__(self, inputs: EvaluationContext, own: Mapping[str, Expression], budget: int) -> None:
         self._inputs = inputs
-        self._answers: Answers = inputs.answers
+        self._responses: Responses = inputs.responses
         self._evaluation = Evaluation(_seen(inputs), own, budget)
         self._spent = 0
 
@@ -56,7 +56,7 @@ class Evaluator:
         """Evaluates an expression. Raises OutOfBudget."""
         self._evaluation.limit = EVENT_LOOP_COST_MAX
         try:
-            outcome = await decided(lambda: self._evaluation.of(expression), self._answers, self._ask)
+            outcome = await decided(lambda: self._evaluation.of(expression), self._responses, self._ask)
         except SoftLimitReached:
             outcome = await self._of_dear(expression)
         else:
@@ -72,17 +72,17 @@ class Evaluator:
             try:
                 return await asyncio.to_thread(self._evaluation.of, expression)
             except AuthorizationPending as waiting:
-                self._answers[waiting.query] = await self._ask(waiting.query)
+                self._responses[waiting.query] = await self._ask(waiting.query)
 
-    async def _ask(self, query: Query) -> Answer:
+    async def _ask(self, query: Query) -> Response:
         verdict, reason = await verdict_of(
             self._inputs.around.authorizer, _attributes(self._inputs.request.user, query)
         )
-        return Answer(verdict is Verdict.ALLOW, reason)
+        return Response(verdict is Verdict.ALLOW, reason)
 
 
 def _seen(inputs: EvaluationContext) -> dict[str, Any]:
-    authorizer = AuthorizerValue(inputs.answers)
+    authorizer = AuthorizerValue(inputs.responses)
     return {
         OBJECT: inputs.object,
         OLD_OBJECT: inputs.old,

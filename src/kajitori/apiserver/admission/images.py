@@ -10,7 +10,7 @@ from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, annotations_of
 from kajitori.apiserver.admission.plugin import PODS, Plugin, rejection, subject
 from kajitori.apiserver.admission.plugin_settings import ImagePolicy
-from kajitori.apiserver.external.remote import Answers, RemoteError
+from kajitori.apiserver.external.remote import RemoteError, Responses
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.kit.clock import Clock
 
@@ -85,7 +85,7 @@ class ImagePolicyWebhook(Plugin):
     def __init__(self, policy: ImagePolicy, caller: Caller, clock: Clock) -> None:
         self._policy = policy
         self._caller = caller
-        self._answers: Answers[Object] = Answers(clock, 1024)
+        self._responses: Responses[Object] = Responses(clock, 1024)
 
     async def validate(self, request: AdmissionRequest) -> None:
         if request.operation not in _WRITES or request.subresource not in ("", "ephemeralcontainers"):
@@ -122,7 +122,7 @@ class ImagePolicyWebhook(Plugin):
                 raise RemoteError("the image policy webhook's response has no status")
             return status, self._policy.allowed_s if status.get("allowed") is True else self._policy.denied_s
 
-        return await self._answers.of(orjson.dumps(spec, option=orjson.OPT_SORT_KEYS), ask)
+        return await self._responses.of(orjson.dumps(spec, option=orjson.OPT_SORT_KEYS), ask)
 
     async def close(self) -> None:
         await self._caller.close()

@@ -17,7 +17,7 @@ _EXPRESSION_BUCKETS_S = (0.0000005, 0.001, 0.01, 0.1, 1.0)
 _CODE_MAX = 600
 """Larger status codes are counted as this one, so that a webhook cannot create many series by inventing codes."""
 
-UNANSWERED, INTERNAL, DENIED = "calling_webhook_error", "apiserver_internal_error", "no_error"
+PENDING, INTERNAL, DENIED = "calling_webhook_error", "apiserver_internal_error", "no_error"
 """Reasons for which a webhook caused a request to be rejected."""
 
 
@@ -70,7 +70,7 @@ class AdmissionMetrics:
             "decision policy_level policy_version mode request_operation resource subresource",
         )
 
-    def answered(self, asked: CallLabels, duration_s: float, code: int, *, rejected: bool) -> None:
+    def responded(self, asked: CallLabels, duration_s: float, code: int, *, rejected: bool) -> None:
         shown = "true" if rejected else "false"
         self._requests.add(*asked, _code(code), shown)
         self._durations.add(duration_s, *asked, shown)

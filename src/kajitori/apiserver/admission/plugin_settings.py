@@ -43,7 +43,7 @@ class Tolerations:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImagePolicy:
-    """The webhook for ImageReviews, how long answers are cached, and whether pods are admitted if it does not
+    """The webhook for ImageReviews, how long responses are cached, and whether pods are admitted if it does not
     answer."""
 
     kubeconfig: Path
@@ -159,15 +159,15 @@ def _images(settings: Section) -> dict[str, Any]:
     section.only("kubeConfigFile", "allowTTL", "denyTTL", "retryBackoff", "defaultAllow")
     policy = ImagePolicy(
         kubeconfig=section.file.parent / section.text("kubeConfigFile", required=True),
-        allowed_s=_answer_life_s(section, "allowTTL", 300),
-        denied_s=_answer_life_s(section, "denyTTL", 30),
+        allowed_s=_response_life_s(section, "allowTTL", 300),
+        denied_s=_response_life_s(section, "denyTTL", 30),
         default_allow=section.flag("defaultAllow"),
     )
     return {"image_policy": policy}
 
 
-def _answer_life_s(section: Section, name: str, usual_s: int) -> float:
-    """How long answers are cached; -1 disables caching, 0 is the default."""
+def _response_life_s(section: Section, name: str, usual_s: int) -> float:
+    """How long responses are cached; -1 disables caching, 0 is the default."""
     found_s = section.number(name, 0)
     if found_s > 1800 or found_s < -1:
         raise section.error(name, f"{found_s}: must be from 1 to 1800 seconds, or -1 for none")

@@ -40,7 +40,7 @@ class Matching(Generic[T]):
         self._around = around
         self._request = request
         self._scenes: dict[str, EvaluationContext] = {}
-        self._answers: dict[Any, Any] = {}
+        self._responses: dict[Any, Any] = {}
         self._namespace: Object | None = None
 
     async def evaluations(self, source: PolicySource[T]) -> AsyncIterator[PolicyEvaluation[T]]:
@@ -87,6 +87,6 @@ class Matching(Generic[T]):
         found = self._scenes.get(evaluation.version.api_version)
         if found is None:
             found = await evaluation_context_of(self._around, self._request, evaluation.version, self._namespace)
-            found.answers = self._answers
+            found.responses = self._responses
             self._scenes[evaluation.version.api_version] = found
         return replace(found, params=evaluation.params)

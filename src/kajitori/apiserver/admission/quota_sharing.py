@@ -43,7 +43,7 @@ Forbidden."""
 class _Asked:
     uid: str
     decide: Decide
-    answer: asyncio.Future[None]
+    response: asyncio.Future[None]
 
 
 class _ReservationConflict(Exception):
@@ -72,7 +72,7 @@ class SharedReservations:
         self._asked.setdefault(namespace, []).append(asked)
         if namespace not in self._serving:
             self._serving[namespace] = asyncio.create_task(self._serve(namespace))
-        await asked.answer
+        await asked.response
 
     async def forget(self, namespace: str) -> None:
         """Deletes the reservations of a namespace that has no quota any more."""
@@ -108,17 +108,17 @@ class SharedReservations:
                 except Exception as error:
                     rejections = [error] * len(together)
                 for asked, rejected in zip(together, rejections, strict=True):
-                    if asked.answer.done():
+                    if asked.response.done():
                         continue
                     if rejected is None:
-                        asked.answer.set_result(None)
+                        asked.response.set_result(None)
                     else:
-                        asked.answer.set_exception(rejected)
+                        asked.response.set_exception(rejected)
         finally:
             del self._serving[namespace]
             for asked in (*together, *self._asked.pop(namespace, [])):
-                if not asked.answer.done():
-                    asked.answer.cancel()
+                if not asked.response.done():
+                    asked.response.cancel()
 
     async def _settle(self, namespace: str, together: list[_Asked]) -> list[Exception | None]:
         """Returns the error for each request, or None if it was admitted."""
@@ -149,7 +149,7 @@ class SharedReservations:
         held, before = self._reservations.held(namespace), self._reservations.active(namespace)
         for asked in together:
             try:
-                reservation = None if asked.answer.done() else asked.decide()
+                reservation = None if asked.response.done() else asked.decide()
             except Forbidden as rejected:
                 rejections.append(rejected)
                 continue

@@ -47,31 +47,31 @@ class ValidatingPolicies(Configured):
         """Evaluates all policies, even after a denial, because some only warn or add annotations."""
         if not self._source.bound or is_outside(request):
             return
-        answer = _Answer(request, self._around.metrics)
+        response = _Response(request, self._around.metrics)
         matching: Matching[ValidationRules] = Matching(self._around, request)
         async for evaluation in matching.evaluations(self._source):
             if evaluation.error:
-                answer.misconfigured(evaluation)
+                response.misconfigured(evaluation)
                 continue
             try:
                 inputs = await matching.inputs(evaluation)
             except StatusError as error:
                 why = f"failed to configure binding: failed to convert object version: {error.message}"
-                answer.misconfigured(evaluation, why)
+                response.misconfigured(evaluation, why)
                 continue
             rules = await evaluation.policy.ready()
             policy_result = await rules.evaluate(inputs, may_fail=evaluation.policy.may_fail)
             for decision in policy_result.denials:
-                answer.denied(evaluation, decision)
+                response.denied(evaluation, decision)
             for kind in policy_result.forgiven:
-                answer.forgiven(evaluation, kind)
+                response.forgiven(evaluation, kind)
             for why in policy_result.failures:
-                answer.reject(evaluation, why)
-            answer.note(evaluation.policy.name, policy_result.notes)
-        answer.give()
+                response.reject(evaluation, why)
+            response.note(evaluation.policy.name, policy_result.notes)
+        response.give()
 
 
-class _Answer:
+class _Response:
     """Collects the results of all policies for one request. The client gets the first denial."""
 
     def __init__(self, request: AdmissionRequest, metrics: AdmissionMetrics) -> None:

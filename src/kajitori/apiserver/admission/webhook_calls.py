@@ -10,14 +10,14 @@ import orjson
 from kajitori.api.errors import BadRequest, StatusError
 from kajitori.api.meta import Object
 from kajitori.apiserver.admission.evaluation_context import EvaluationContext
-from kajitori.apiserver.admission.metrics import DENIED, INTERNAL, UNANSWERED, CallLabels
+from kajitori.apiserver.admission.metrics import DENIED, INTERNAL, PENDING, CallLabels
 from kajitori.apiserver.admission.webhook_configurations import Hook
 from kajitori.apiserver.admission.webhook_review import (
-    BadAnswer,
+    BadResponse,
     denial,
     evaluation,
     patch_of,
-    read_answer,
+    read_response,
     review_version,
 )
 from kajitori.apiserver.admission.webhook_users import WebhookUsers
@@ -64,14 +64,14 @@ class Deadline:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Response:
     """A webhook's response. `patch` is empty for a validating webhook."""
 
     response: Object
     patch: list[Any]
 
 
-async def ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: Deadline, *, mutating: bool) -> Answer:
+async def ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: Deadline, *, mutating: bool) -> Response:
     """Calls the webhook. Raises StatusError for a denial, and WebhookCallError if there is no usable response."""
     metrics, clock, asked = inputs.around.metrics, inputs.around.clock, asked_of(hook, inputs, mutating=mutating)
     if inputs.request.dry_run and hook.has_side_effects:
@@ -79,37 +79,39 @@ async def ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: D
         raise BadRequest(f'admission webhook "{hook.name}" does not support dry run')
     began_s = clock.monotonic()
     try:
-        answer = await _ask(hook, inputs, caller, deadline, mutating=mutating)
+        response = await _ask(hook, inputs, caller, deadline, mutating=mutating)
     except WebhookCallError:
-        metrics.answered(asked, clock.monotonic() - began_s, _UNAVAILABLE, rejected=not hook.may_fail)
+        metrics.responded(asked, clock.monotonic() - began_s, _UNAVAILABLE, rejected=not hook.may_fail)
         if hook.may_fail:
             metrics.failed_open(asked)
         else:
-            metrics.rejected(asked, UNANSWERED, _UNAVAILABLE)
+            metrics.rejected(asked, PENDING, _UNAVAILABLE)
         raise
     except StatusError as denied:
-        metrics.answered(asked, clock.monotonic() - began_s, denied.status_code, rejected=True)
+        metrics.responded(asked, clock.monotonic() - began_s, denied.status_code, rejected=True)
         metrics.rejected(asked, DENIED, denied.status_code)
         raise
-    metrics.answered(asked, clock.monotonic() - began_s, 200, rejected=False)
-    return answer
+    metrics.responded(asked, clock.monotonic() - began_s, 200, rejected=False)
+    return response
 
 
 def asked_of(hook: Hook, inputs: EvaluationContext, *, mutating: bool) -> CallLabels:
     return CallLabels(hook.name, "admit" if mutating else "validating", str(inputs.request.operation))
 
 
-async def _ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: Deadline, *, mutating: bool) -> Answer:
+async def _ask(
+    hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: Deadline, *, mutating: bool
+) -> Response:
     request = inputs.request
     uid = str(uuid.uuid4())
     try:
         version = review_version(hook.review_versions)
         body = orjson.dumps(evaluation(inputs.asked, inputs.object, inputs.old, uid, version))
-        answered = await caller.call(hook.client, body, deadline.at_most(hook.timeout_s))
-        response = read_answer(answered, uid, version, mutating=mutating)
+        responded = await caller.call(hook.client, body, deadline.at_most(hook.timeout_s))
+        response = read_response(responded, uid, version, mutating=mutating)
     except CallFailed as error:
         raise WebhookCallError(f"failed to call webhook: {error}") from error
-    except BadAnswer as error:
+    except BadResponse as error:
         raise WebhookCallError(str(error)) from error
     for key, value in (response.get("auditAnnotations") or {}).items():
         request.annotations[f"{hook.name}/{key}"] = str(value)
@@ -117,6 +119,6 @@ async def _ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: 
     if not response.get("allowed"):
         raise denial(hook.name, response)
     try:
-        return Answer(response, patch_of(response, version) if mutating else [])
-    except BadAnswer as error:
+        return Response(response, patch_of(response, version) if mutating else [])
+    except BadResponse as error:
         raise WebhookCallError(str(error)) from error

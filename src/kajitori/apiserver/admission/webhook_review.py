@@ -10,7 +10,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.matching import namespace_of_request
-from kajitori.apiserver.admission.review_answers import Unreadable, read_review
+from kajitori.apiserver.admission.review_responses import Unreadable, read_review
 from kajitori.apiserver.admission.versions import kind_of_document
 from kajitori.apiserver.authn.user_info import user_info
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
@@ -24,7 +24,7 @@ _UNDECODABLE = (
 )
 
 
-class BadAnswer(Exception):
+class BadResponse(Exception):
     """The webhook's response is not valid."""
 
 
@@ -33,7 +33,7 @@ def review_version(accepted: Sequence[str]) -> str:
     for version in accepted:
         if version in (V1, V1BETA1):
             return version
-    raise BadAnswer(
+    raise BadResponse(
         "could not create admission objects: webhook does not accept known AdmissionReview versions (v1, v1beta1)"
     )
 
@@ -74,19 +74,19 @@ def evaluation(asked: Object, obj: Object | None, old: Object | None, uid: str, 
     return {"kind": "AdmissionReview", "apiVersion": f"{GROUP}/{version}", "request": request}
 
 
-def read_answer(body: bytes, uid: str, version: str, *, mutating: bool) -> Object:
+def read_response(body: bytes, uid: str, version: str, *, mutating: bool) -> Object:
     """The `response` of an AdmissionReview. Raises BadAnswer."""
     try:
         review = read_review(body, version)
     except Unreadable as error:
-        raise BadAnswer(f"failed to call webhook: {error}") from None
+        raise BadResponse(f"failed to call webhook: {error}") from None
     response: Object | None = review.get("response")
     if response is None:
-        raise BadAnswer("received invalid webhook response: webhook response was absent")
+        raise BadResponse("received invalid webhook response: webhook response was absent")
     if version == V1:
         problem = _v1_problem(review, response, uid, mutating)
         if problem:
-            raise BadAnswer(f"received invalid webhook response: {problem}")
+            raise BadResponse(f"received invalid webhook response: {problem}")
     return response
 
 
@@ -117,16 +117,16 @@ def patch_of(response: Object, version: str) -> list[Any]:
         patch = orjson.loads(base64.b64decode(response["patch"]))
     except orjson.JSONDecodeError as error:
         why = json_error(base64.b64decode(response["patch"])) or str(error)
-        raise BadAnswer(f"received undecodable patch in webhook response: {why}") from None
+        raise BadResponse(f"received undecodable patch in webhook response: {why}") from None
     if patch is None:
         return []
     if not isinstance(patch, list):
-        raise BadAnswer(_UNDECODABLE.format(literal(patch), "Patch"))
+        raise BadResponse(_UNDECODABLE.format(literal(patch), "Patch"))
     for operation in patch:
         if not isinstance(operation, dict):
-            raise BadAnswer(_UNDECODABLE.format(literal(operation), "Operation"))
+            raise BadResponse(_UNDECODABLE.format(literal(operation), "Operation"))
     if patch and version == V1 and response.get("patchType") != _JSON_PATCH:
-        raise BadAnswer(f'unsupported patch type "{response.get("patchType", "")}"')
+        raise BadResponse(f'unsupported patch type "{response.get("patchType", "")}"')
     return patch
 
 

@@ -136,22 +136,22 @@ class MutatingWebhooks(_Webhooks):
         """Calls a webhook and applies its patch. Returns whether the object changed. Raises StatusError."""
         request, deadline = inputs.request, self._deadline(inputs.request)
         try:
-            answer = await ask(hook, inputs, self._caller, deadline, mutating=True)
+            response = await ask(hook, inputs, self._caller, deadline, mutating=True)
         except WebhookCallError as error:
             self._failed(hook, request, error, _MUTATION + mark, deadline.passed)
             return False
-        if not answer.patch:
+        if not response.patch:
             return False
         if inputs.object is None or request.object is None:
             why = f'admission webhook "{hook.name}" attempted to modify the object'
             raise InternalError.of(f"{why}, which is not supported for this operation")
         try:
-            patched = await self._patched(inputs, inputs.object, answer.patch)
+            patched = await self._patched(inputs, inputs.object, response.patch)
         except StatusError:
             self._around.metrics.rejected(asked_of(hook, inputs, mutating=True), INTERNAL, 0)
             raise
         before = state_of(request.object)
-        noted = {"configuration": hook.configuration, "webhook": hook.name, "patch": answer.patch}
+        noted = {"configuration": hook.configuration, "webhook": hook.name, "patch": response.patch}
         request.annotations[_PATCH + mark] = orjson.dumps({**noted, "patchType": "JSONPatch"}).decode()
         request.object.clear()
         request.object.update(patched)
@@ -200,9 +200,9 @@ class ValidatingWebhooks(_Webhooks):
         if not concerned:
             return
         asked = (self._ask(hook, inputs, index) for index, (hook, inputs) in enumerate(concerned))
-        for answer in await asyncio.gather(*asked, return_exceptions=True):
-            if isinstance(answer, BaseException):
-                raise answer
+        for response in await asyncio.gather(*asked, return_exceptions=True):
+            if isinstance(response, BaseException):
+                raise response
 
     async def _ask(self, hook: Hook, inputs: EvaluationContext, index: int) -> None:
         deadline = self._deadline(inputs.request)

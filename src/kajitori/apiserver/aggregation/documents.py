@@ -59,16 +59,16 @@ class RemoteDocuments:
         headers = {"accept": _DISCOVERY}
         if self._discovery_tag and self._discovery is not None:
             headers["if-none-match"] = self._discovery_tag
-        status, answered, body = await fetch("/apis", headers)
+        status, responded, body = await fetch("/apis", headers)
         if status == 503:
             raise StatusError("/apis responded with 503")
         if status == 304 and self._discovery is not None:
             self._stale = False
             return
         found = None
-        if status == 200 and "apigroupdiscoverylist" in answered.get("content-type", "").lower().replace("as=", ""):
+        if status == 200 and "apigroupdiscoverylist" in responded.get("content-type", "").lower().replace("as=", ""):
             found = _version_in(json_object(body), self._group, self._version) or {"version": self._version}
-            self._discovery_tag = answered.get("etag", "")
+            self._discovery_tag = responded.get("etag", "")
         else:
             self._discovery_tag = ""
             path = f"/apis/{self._group}/{self._version}" if self._group else f"/api/{self._version}"
@@ -82,7 +82,7 @@ class RemoteDocuments:
 
     async def _refresh_v2(self, fetch: Fetch) -> None:
         headers = {**_JSON, **({"if-none-match": self.openapi_tag} if self.openapi_tag else {})}
-        status, answered, body = await fetch("/openapi/v2", headers)
+        status, responded, body = await fetch("/openapi/v2", headers)
         if status == 304:
             return
         if status != 200:
@@ -94,7 +94,7 @@ class RemoteDocuments:
         self.openapi = {key: whole[key] for key in ours if isinstance(whole.get(key), dict | str)}
         paths = self.openapi.get("paths") or {}
         self.openapi["paths"] = {p: item for p, item in paths.items() if p == root or p.startswith(root + "/")}
-        self.openapi_tag = answered.get("etag", "")
+        self.openapi_tag = responded.get("etag", "")
 
     async def _refresh_v3(self, fetch: Fetch) -> None:
         status, _, body = await fetch("/openapi/v3", _JSON)

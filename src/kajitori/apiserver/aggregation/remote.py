@@ -22,7 +22,7 @@ log = logging.getLogger(__name__)
 
 CHECK_S = 30.0
 _FIRST_RETRY_S = 0.5
-_ANSWER_S = 5.0
+_RESPONSE_S = 5.0
 _ATTEMPTS = 5
 """Endpoints tried before a server counts as not answering: one of several replicas may be gone."""
 _FAILURES = (StatusError, ValueError, OSError, Disconnected, TimeoutError)
@@ -74,7 +74,7 @@ class Remote:
         good = condition is PASSED
         if good:
             try:
-                await within(self._clock, 2 * _ANSWER_S, self.documents.refresh(self._fetch))
+                await within(self._clock, 2 * _RESPONSE_S, self.documents.refresh(self._fetch))
             except _FAILURES as error:
                 log.info("APIService %s: its documents could not be read: %s", self.name, error)
                 good = False
@@ -89,7 +89,7 @@ class Remote:
         problem = ""
         for _ in range(_ATTEMPTS):
             try:
-                status, _, _ = await within(self._clock, _ANSWER_S, self._fetch(path, {}))
+                status, _, _ = await within(self._clock, _RESPONSE_S, self._fetch(path, {}))
             except _FAILURES as error:
                 problem = str(error)
             else:

@@ -149,15 +149,15 @@ class RequestTrail:
             asked = attributes_of(_NOBODY, info, self._request.query)
             self._facts = self._gathered(asked, self._auditor.policy.decide(asked))
             self._over = True
-            self._put(self._answered(STARTED, response))
+            self._put(self._responded(STARTED, response))
         if response is CONNECTION_TAKEN:
             self._complete(Stage(COMPLETE, self._auditor.clock.now(), 101))
             return response
         named = replace(response, headers=(*response.headers, ("Audit-Id", self.audit_id)))
         if named.stream is None and named.source is None:
             if is_long_running(info) and not (self._started or self._over):
-                self._put(self._answered(STARTED, response))
-            self._complete(self._answered(COMPLETE, response))
+                self._put(self._responded(STARTED, response))
+            self._complete(self._responded(COMPLETE, response))
             return named
         if not response.document_bytes:
             self.started(response.status)
@@ -167,7 +167,7 @@ class RequestTrail:
             named.stream = _observed(named.stream, self._streamed(response.status))
         return named
 
-    def _answered(self, stage: str, response: Response) -> Stage:
+    def _responded(self, stage: str, response: Response) -> Stage:
         now_s = self._auditor.clock.now()
         return Stage(stage, now_s, response.status, response.body, content_type=response.content_type)
 

@@ -74,12 +74,12 @@ def event(facts: EventData, stage: Stage, annotations: Mapping[str, str]) -> Obj
     if asked.is_resource:
         document["objectRef"] = _reference(asked, None if asked.verb == "patch" else sent)
     if stage.status:
-        answer = _answered(asked, stage) if tells(stage) or level is Level.REQUEST_RESPONSE else None
-        document["responseStatus"] = _response_status(stage, answer)
+        response = _responded(asked, stage) if tells(stage) or level is Level.REQUEST_RESPONSE else None
+        document["responseStatus"] = _response_status(stage, response)
         if level >= Level.REQUEST and sent is not None:
             document["requestObject"] = _without_managed_fields(sent) if managed else sent
-        if level is Level.REQUEST_RESPONSE and answer is not None:
-            document["responseObject"] = _without_managed_fields(answer) if managed else answer
+        if level is Level.REQUEST_RESPONSE and response is not None:
+            document["responseObject"] = _without_managed_fields(response) if managed else response
     document["requestReceivedTimestamp"] = micro_timestamp(facts.received_s)
     document["stageTimestamp"] = micro_timestamp(stage.at_s)
     if level < Level.REQUEST:
@@ -137,16 +137,16 @@ def tells(stage: Stage) -> bool:
     return stage.status >= 400 or stage.body.startswith(_STATUS)
 
 
-def _answered(asked: Attributes, stage: Stage) -> Any:
+def _responded(asked: Attributes, stage: Stage) -> Any:
     """The response, if it is an object of the API. A page of text is none, nor is the body of a 406."""
-    answer = None if stage.status == _NOT_ACCEPTABLE else _parsed(stage.body, stage.content_type)
-    return answer if asked.is_resource or (isinstance(answer, dict) and "kind" in answer) else None
+    response = None if stage.status == _NOT_ACCEPTABLE else _parsed(stage.body, stage.content_type)
+    return response if asked.is_resource or (isinstance(response, dict) and "kind" in response) else None
 
 
-def _response_status(stage: Stage, answer: Any) -> Object:
+def _response_status(stage: Stage, response: Any) -> Object:
     status: Object = {"metadata": {}}
-    if isinstance(answer, dict) and answer.get("kind") == "Status":
-        status |= {key: answer[key] for key in ("status", "message", "reason", "details") if key in answer}
+    if isinstance(response, dict) and response.get("kind") == "Status":
+        status |= {key: response[key] for key in ("status", "message", "reason", "details") if key in response}
     elif stage.message:
         status["message"] = stage.message
     return {**status, "code": stage.status}

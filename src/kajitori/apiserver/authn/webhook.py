@@ -8,7 +8,7 @@ from typing import Any, Protocol
 from kajitori.api.errors import Unauthorized
 from kajitori.api.meta import Object
 from kajitori.apiserver.authn.chain import Found
-from kajitori.apiserver.external.remote import Answers, RemoteError
+from kajitori.apiserver.external.remote import RemoteError, Responses
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.kit.clock import Clock
 
@@ -32,7 +32,7 @@ class WebhookTokens:
         self._caller = caller
         self._audiences = tuple(audiences)
         self._cache_s = cache_s
-        self._answers: Answers[tuple[Found | None]] = Answers(clock)
+        self._responses: Responses[tuple[Found | None]] = Responses(clock)
 
     async def authenticate(self, token: str, audiences: Sequence[str] = ()) -> Found | None:
         if len(token) > TOKEN_BYTES_MAX:
@@ -44,7 +44,7 @@ class WebhookTokens:
             return (await self._ask(token, wanted),), self._cache_s
 
         try:
-            (found,) = await self._answers.of(question, ask)
+            (found,) = await self._responses.of(question, ask)
         except RemoteError as error:
             log.warning("the authentication webhook did not respond: %s", error)
             raise Unauthorized() from error
@@ -53,8 +53,8 @@ class WebhookTokens:
     async def _ask(self, token: str, wanted: tuple[str, ...]) -> Found | None:
         spec: Object = {"token": token, "audiences": list(wanted)}
         review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec}
-        answer = await self._caller.post(review)
-        status = answer.get("status")
+        response = await self._caller.post(review)
+        status = response.get("status")
         if not isinstance(status, dict):
             raise RemoteError("the response has no status")
         if status.get("authenticated") is not True:

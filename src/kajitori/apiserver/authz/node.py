@@ -20,7 +20,7 @@ _NODE_WRITES = {("", "create"), ("", "update"), ("", "patch"), ("status", "updat
 _POD_WRITES = {("", "create"), ("", "delete"), ("status", "update"), ("status", "patch"), ("eviction", "create")}
 """Allowed pairs of subresource and verb. The NodeRestriction plugin checks that the node or pod is the node's own."""
 
-_Answer = tuple[Verdict, str]
+_Response = tuple[Verdict, str]
 
 
 def node_of(user: User) -> str:
@@ -30,11 +30,11 @@ def node_of(user: User) -> str:
     return ""
 
 
-def _no(reason: str) -> _Answer:
+def _no(reason: str) -> _Response:
     return Verdict.NO_OPINION, reason
 
 
-_ALLOW: _Answer = (Verdict.ALLOW, "")
+_ALLOW: _Response = (Verdict.ALLOW, "")
 
 
 class NodeAuthorizer:
@@ -44,7 +44,7 @@ class NodeAuthorizer:
     def __init__(self, graph: NodeGraph, rules: Sequence[Rule]) -> None:
         self._graph = graph
         self._rules = tuple(rules)
-        self._special: dict[tuple[str, str], Callable[[str, Attributes], _Answer]] = {
+        self._special: dict[tuple[str, str], Callable[[str, Attributes], _Response]] = {
             ("", "secrets"): self._read_object,
             ("", "configmaps"): self._read_object,
             ("", "persistentvolumeclaims"): self._claim,
@@ -59,7 +59,7 @@ class NodeAuthorizer:
             ("storage.k8s.io", "csinodes"): self._csi_node,
         }
 
-    def authorize(self, attributes: Attributes) -> _Answer:
+    def authorize(self, attributes: Attributes) -> _Response:
         user = attributes.user
         if not user.name.startswith(_PREFIX) or _GROUP not in user.groups:
             return _no("")
@@ -69,10 +69,10 @@ class NodeAuthorizer:
         special = self._special.get((attributes.group, attributes.resource))
         return special(node, attributes) if special else self._by_rules(attributes)
 
-    def _by_rules(self, asked: Attributes) -> _Answer:
+    def _by_rules(self, asked: Attributes) -> _Response:
         return _ALLOW if any(rule.allows(asked) for rule in self._rules) else _no("")
 
-    def _read_object(self, node: str, asked: Attributes) -> _Answer:
+    def _read_object(self, node: str, asked: Attributes) -> _Response:
         """Allows get, and list or watch of a single object."""
         if asked.verb not in ("get", "list", "watch"):
             return _no("can only read resources of this type")
@@ -82,18 +82,18 @@ class NodeAuthorizer:
             return _no("can only read namespaced object of this type")
         return self._related(node, asked)
 
-    def _get(self, node: str, asked: Attributes) -> _Answer:
+    def _get(self, node: str, asked: Attributes) -> _Response:
         if asked.verb != "get":
             return _no("can only get individual resources of this type")
         return _no("cannot get subresource") if asked.subresource else self._related(node, asked)
 
-    def _volume(self, node: str, asked: Attributes) -> _Answer:
+    def _volume(self, node: str, asked: Attributes) -> _Response:
         # Not in upstream: the node reports its work on a directory. NodeRestriction checks what it changes.
         if asked.verb in ("get", "patch") and not asked.subresource and self._graph.has_work_on(node, asked.name):
             return _ALLOW
         return self._get(node, asked)
 
-    def _claim(self, node: str, asked: Attributes) -> _Answer:
+    def _claim(self, node: str, asked: Attributes) -> _Response:
         if asked.subresource == "status":
             writes = asked.verb in ("update", "patch")
             return self._related(node, asked) if writes else _no("can only get/update/patch this type")
@@ -102,7 +102,7 @@ class NodeAuthorizer:
             return self._related(node, asked)
         return self._get(node, asked)
 
-    def _related(self, node: str, asked: Attributes) -> _Answer:
+    def _related(self, node: str, asked: Attributes) -> _Response:
         name = _name(asked)
         if not name:
             return _no("No Object name found")
@@ -110,7 +110,7 @@ class NodeAuthorizer:
             return _ALLOW
         return _no(_NO_RELATION.format(node=node))
 
-    def _account(self, node: str, asked: Attributes) -> _Answer:
+    def _account(self, node: str, asked: Attributes) -> _Response:
         if asked.verb == "get" and not asked.subresource:
             return self._read_object(node, asked)
         if asked.verb != "create" or not asked.name:
@@ -119,7 +119,7 @@ class NodeAuthorizer:
             return _no("can only create token subresource of serviceaccount")
         return self._related(node, asked)
 
-    def _node(self, node: str, asked: Attributes) -> _Answer:
+    def _node(self, node: str, asked: Attributes) -> _Response:
         """Allows writes without checking the name: NodeRestriction does that, because it sees the object."""
         if (asked.subresource, asked.verb) in _NODE_WRITES:
             return _ALLOW
@@ -134,7 +134,7 @@ class NodeAuthorizer:
         which = f"'{name}'" if name else "all nodes"
         return _no(f"node '{node}' cannot read {which}, only its own Node object")
 
-    def _pod(self, node: str, asked: Attributes) -> _Answer:
+    def _pod(self, node: str, asked: Attributes) -> _Response:
         """Allows no logs and no commands in pods, not even for the node's own."""
         if (asked.subresource, asked.verb) in _POD_WRITES:
             return _ALLOW
@@ -148,7 +148,7 @@ class NodeAuthorizer:
             return self._related(node, asked)
         return _no("can only list/watch pods with spec.nodeName field selector")
 
-    def _slice(self, node: str, asked: Attributes) -> _Answer:
+    def _slice(self, node: str, asked: Attributes) -> _Response:
         if asked.subresource:
             return _no("cannot authorize ResourceSlice subresources")
         if asked.verb == "create":
@@ -162,7 +162,7 @@ class NodeAuthorizer:
             return _ALLOW
         return _no("can only list/watch/deletecollection resourceslices with nodeName field selector")
 
-    def _lease(self, node: str, asked: Attributes) -> _Answer:
+    def _lease(self, node: str, asked: Attributes) -> _Response:
         if asked.verb not in ("get", "create", "update", "patch", "delete"):
             return _no("can only get, create, update, patch, or delete a node lease")
         if asked.namespace != "kube-node-lease":
@@ -171,7 +171,7 @@ class NodeAuthorizer:
             return _no("can only access node lease with the same name as the requesting node")
         return _ALLOW
 
-    def _csi_node(self, node: str, asked: Attributes) -> _Answer:
+    def _csi_node(self, node: str, asked: Attributes) -> _Response:
         if asked.verb not in ("get", "create", "update", "patch", "delete"):
             return _no("can only get, create, update, patch, or delete a CSINode")
         if asked.subresource:

@@ -18,9 +18,9 @@ _REMEMBERED_MAX = 65536
 
 _Subject = tuple[str, str]
 _RoleKey = tuple[str, str]
-_Answer = tuple[Verdict, str]
-_Answers = tuple[Sequence[tuple[frozenset[str], _Answer]], _Answer]
-"""The answers for certain object names, in order, and the answer for all other names."""
+_Response = tuple[Verdict, str]
+_Responses = tuple[Sequence[tuple[frozenset[str], _Response]], _Response]
+"""The responses for certain object names, in order, and the response for all other names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +50,7 @@ class RbacAuthorizer:
         self._roles: dict[_RoleKey, tuple[Rule, ...]] = {}
         self._granted: dict[str, dict[_Subject, list[Grant]]] = {}
         self._by_binding: dict[tuple[str, str], list[tuple[_Subject, Grant]]] = {}
-        self._remembered: BoundedCache[tuple[object, ...], _Answers] = BoundedCache(_REMEMBERED_MAX)
+        self._remembered: BoundedCache[tuple[object, ...], _Responses] = BoundedCache(_REMEMBERED_MAX)
         self._unsubscribe = [
             objects.subscribe(rbac.CLUSTER_ROLE, self._role_changed),
             objects.subscribe(rbac.ROLE, self._role_changed),
@@ -73,13 +73,13 @@ class RbacAuthorizer:
             attributes.subresource,
             attributes.namespace if attributes.resource else attributes.path,
         )
-        answers = self._remembered.get(question)
-        if answers is None:
-            answers = self._remembered[question] = self._decide(attributes)
-        for names, answer in answers[0]:
+        responses = self._remembered.get(question)
+        if responses is None:
+            responses = self._remembered[question] = self._decide(attributes)
+        for names, response in responses[0]:
             if attributes.name in names:
-                return answer
-        return answers[1]
+                return response
+        return responses[1]
 
     def rules_for(self, user: User, namespace: str) -> Iterator[Rule]:
         """All rules that a user has in a namespace; "" gives only cluster-wide ones."""
@@ -90,9 +90,9 @@ class RbacAuthorizer:
         """A role's rules; None if the role does not exist."""
         return self._roles.get((namespace if kind == "Role" else "", name))
 
-    def _decide(self, attributes: Attributes) -> _Answers:
+    def _decide(self, attributes: Attributes) -> _Responses:
         namespace = attributes.namespace if attributes.is_resource else ""
-        by_name: list[tuple[frozenset[str], _Answer]] = []
+        by_name: list[tuple[frozenset[str], _Response]] = []
         for grant, rules in self._grants(attributes.user, namespace):
             for rule in rules:
                 if rule.allows_some_name(attributes):

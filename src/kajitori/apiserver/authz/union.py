@@ -48,7 +48,7 @@ class Always:
     """The modes AlwaysAllow and AlwaysDeny."""
 
     def __init__(self, verdict: Verdict, reason: str = "") -> None:
-        self._answer = verdict, reason
+        self._response = verdict, reason
 
     def authorize(self, attributes: Attributes) -> tuple[Verdict, str]:
-        return self._answer
+        return self._response

@@ -11,13 +11,13 @@ from typing import Protocol
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
-from kajitori.apiserver.external.remote import Answers, RemoteError
+from kajitori.apiserver.external.remote import RemoteError, Responses
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
 from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)
 
-Answer = tuple[Verdict, str]
+Response = tuple[Verdict, str]
 AUTHORIZED_S, UNAUTHORIZED_S = 300.0, 30.0
 _REMEMBERED_CHARS_MAX = 10_000
 """Answers to longer questions are not cached, because clients choose their length."""
@@ -47,32 +47,32 @@ class WebhookAuthorizer:
     def __init__(self, caller: Caller, clock: Clock, policy: WebhookPolicy) -> None:
         self._caller = caller
         self._policy = policy
-        self._answers: Answers[Answer] = Answers(clock)
+        self._responses: Responses[Response] = Responses(clock)
 
-    def authorize(self, attributes: Attributes) -> Answer:
+    def authorize(self, attributes: Attributes) -> Response:
         if self._policy.conditions:
             excused = self._excused(review_spec(attributes))
             if excused is not None:
                 return excused
-        known = self._answers.known(attributes_key(attributes))
+        known = self._responses.known(attributes_key(attributes))
         return known if known is not None else (Verdict.ASK, "")
 
-    async def ask(self, attributes: Attributes) -> Answer:
+    async def ask(self, attributes: Attributes) -> Response:
         spec = review_spec(attributes)
 
-        async def post() -> tuple[Answer, float]:
-            answer = await self._post(spec)
+        async def post() -> tuple[Response, float]:
+            response = await self._post(spec)
             policy = self._policy
-            holds_s = policy.authorized_s if answer[0] is Verdict.ALLOW else policy.unauthorized_s
-            return answer, holds_s if _length(attributes) <= _REMEMBERED_CHARS_MAX else 0.0
+            holds_s = policy.authorized_s if response[0] is Verdict.ALLOW else policy.unauthorized_s
+            return response, holds_s if _length(attributes) <= _REMEMBERED_CHARS_MAX else 0.0
 
         try:
-            return await self._answers.of(attributes_key(attributes), post)
+            return await self._responses.of(attributes_key(attributes), post)
         except RemoteError as error:
             log.warning("the authorization webhook %s did not respond: %s", self._policy.name, error)
             return self._policy.on_failure, ""
 
-    def _excused(self, spec: Object) -> Answer | None:
+    def _excused(self, spec: Object) -> Response | None:
         """The verdict if a match condition excludes the request from the webhook, or fails; None if the webhook must
         decide."""
         failed = False
@@ -85,10 +85,10 @@ class WebhookAuthorizer:
                 failed = True
         return (self._policy.on_failure, "") if failed else None
 
-    async def _post(self, spec: Object) -> Answer:
+    async def _post(self, spec: Object) -> Response:
         review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
-        answer = await self._caller.post(review)
-        status = answer.get("status")
+        response = await self._caller.post(review)
+        status = response.get("status")
         if not isinstance(status, dict):
             raise RemoteError("the response has no status")
         reason = str(status.get("reason") or "")

@@ -21,8 +21,8 @@ from kajitori.apiserver.customresources.conversion_review import (
     BadConversion,
     UnfitObject,
     accepted,
-    answer,
     question,
+    respond,
     review_version,
 )
 
@@ -87,7 +87,7 @@ class WebhookConversion:
                 asked.append(key)
             waiting.append(known)
         if asked:
-            task = asyncio.create_task(self._answer(asked, api_version), name=f"conversion to {api_version}")
+            task = asyncio.create_task(self._respond(asked, api_version), name=f"conversion to {api_version}")
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
         return [each if isinstance(each, bytes) else await asyncio.shield(each) for each in waiting]
@@ -96,7 +96,7 @@ class WebhookConversion:
         (converted,) = await self._convert([obj], self._stored)
         return converted
 
-    async def _answer(self, asked: list[tuple[str, bytes]], api_version: str) -> None:
+    async def _respond(self, asked: list[tuple[str, bytes]], api_version: str) -> None:
         for batch in _batches(asked):
             try:
                 objects = await self._convert([self._read(body) for _, body in batch], api_version)
@@ -139,7 +139,7 @@ class WebhookConversion:
         try:
             version = review_version(self._understood)
             body = await self._call(self._client, question(objects, api_version, uid, version), TIMEOUT_S)
-            came = answer(body, uid, version)
+            came = respond(body, uid, version)
         except (CallFailed, BadConversion) as error:
             raise StatusError(f"{whose} failed: {error}") from error
         if len(came) != len(objects):

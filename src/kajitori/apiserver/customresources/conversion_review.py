@@ -44,7 +44,7 @@ def question(objects: Sequence[Object], api_version: str, uid: str, version: str
     return orjson.dumps(review)
 
 
-def answer(body: bytes, uid: str, version: str) -> list[Any]:
+def respond(body: bytes, uid: str, version: str) -> list[Any]:
     """The converted objects. Raises BadConversion."""
     try:
         review = json_object(body)

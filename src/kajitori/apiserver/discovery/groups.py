@@ -21,7 +21,7 @@ Versions = Callable[[], Mapping[tuple[str, str], Object]]
 """APIVersionDiscovery documents of versions that other servers serve, by group and version. They replace our own."""
 
 
-_ANSWERS_MAX = 4096
+_RESPONSES_MAX = 4096
 
 
 def version_rank(version: str) -> tuple[int, int, int]:
@@ -43,8 +43,8 @@ class _Known:
     services: int
     groups: dict[str, list[str]]
     resources: dict[tuple[str, str], list[Resource]]
-    answers: BoundedCache[tuple[str, Accepted], tuple[str, bytes]] = field(
-        default_factory=lambda: BoundedCache(_ANSWERS_MAX)
+    responses: BoundedCache[tuple[str, Accepted], tuple[str, bytes]] = field(
+        default_factory=lambda: BoundedCache(_RESPONSES_MAX)
     )
     """Kind and body of each response, by path and form."""
 
@@ -184,13 +184,13 @@ class Discovery:
             return None
         routed = parts[0] == "api" or len(parts) == 3
         accept = accepted_of_discovery(header, aggregated=len(parts) == 1, routed=routed)
-        answers = self._known().answers
-        found = answers.get((path, accept))
+        responses = self._known().responses
+        found = responses.get((path, accept))
         if found is None:
             document = self._document(parts, accept)
             if document is None:
                 return None
-            found = answers[path, accept] = (document["kind"], encode_document(document, accept))
+            found = responses[path, accept] = (document["kind"], encode_document(document, accept))
         if context.method != "GET" and routed:
             raise method_not_allowed()
         kind, body = found

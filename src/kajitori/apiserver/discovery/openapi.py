@@ -46,7 +46,7 @@ class OpenApi:
         self.others_v3: Callable[[], Mapping[str, Object]] = dict
         """Entries of the version 3 index for other servers' versions, by path."""
 
-    def answer(self, context: RequestContext) -> Callable[[], Response | None]:
+    def respond(self, context: RequestContext) -> Callable[[], Response | None]:
         """Returns a function that finds the response, or None if the path names no document. Call it outside the event
         loop, as it may take long; state that belongs to the loop is read here."""
         path = context.path.removeprefix("/openapi/")

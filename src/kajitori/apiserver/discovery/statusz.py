@@ -24,13 +24,13 @@ class About(about.About):
 
     def respond(self, context: RequestContext) -> Response | None:
         """The page at the path; None for other paths. Raises NotAcceptable."""
-        found = self.answer(context.path, context.headers.get("accept", ""))
+        found = self.page(context.path, context.headers.get("accept", ""))
         if found is None:
             return None
-        answer, warning = found
+        response, warning = found
         if warning:
             context.warnings.append(warning)
-        return Response(answer.status, answer.body, answer.content_type)
+        return Response(response.status, response.body, response.content_type)
 
 
 __all__ = ["FLAGS", "STATUS", "About", "index"]

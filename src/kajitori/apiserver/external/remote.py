@@ -23,7 +23,7 @@ from kajitori.kit.clock import Clock
 
 T = TypeVar("T")
 
-ANSWERS_MAX = 4096
+RESPONSES_MAX = 4096
 _ATTEMPTS, _PAUSE_S = 3, 0.25
 _AGAIN = frozenset((429, 500, 502, 503, 504))
 
@@ -52,14 +52,14 @@ class ReviewCaller:
             if attempt:
                 await self._clock.sleep(_PAUSE_S * attempt)
             try:
-                answer = await self._transport.request("POST", "", body, {"Content-Type": "application/json"})
+                response = await self._transport.request("POST", "", body, {"Content-Type": "application/json"})
             except Disconnected as error:
                 failure = str(error)
                 continue
-            if answer.status in (200, 201):
-                return _document(answer.body)
-            failure = f"{self._transport.address} responded with {answer.status}"
-            if answer.status not in _AGAIN:
+            if response.status in (200, 201):
+                return _document(response.body)
+            failure = f"{self._transport.address} responded with {response.status}"
+            if response.status not in _AGAIN:
                 break
         raise RemoteError(failure)
 
@@ -74,10 +74,10 @@ def _document(body: bytes) -> Object:
         raise RemoteError(str(error)) from error
 
 
-class Answers(Generic[T]):
+class Responses(Generic[T]):
     """Caches the response to each question for as long as it is valid."""
 
-    def __init__(self, clock: Clock, kept_max: int = ANSWERS_MAX) -> None:
+    def __init__(self, clock: Clock, kept_max: int = RESPONSES_MAX) -> None:
         self._clock = clock
         self._kept: BoundedCache[Hashable, tuple[float, T]] = BoundedCache(kept_max)
         self._asking: dict[Hashable, asyncio.Task[T]] = {}
@@ -86,11 +86,11 @@ class Answers(Generic[T]):
         found = self._kept.get(question)
         if found is None:
             return None
-        until_s, answer = found
+        until_s, response = found
         if until_s <= self._clock.monotonic():
             del self._kept[question]
             return None
-        return answer
+        return response
 
     async def of(self, question: Hashable, ask: Callable[[], Awaitable[tuple[T, float]]]) -> T:
         """The response from the cache or from `ask`, which returns it with the seconds for which it is valid.
@@ -108,9 +108,9 @@ class Answers(Generic[T]):
 
     async def _ask(self, question: Hashable, ask: Callable[[], Awaitable[tuple[T, float]]]) -> T:
         try:
-            answer, holds_s = await ask()
+            response, holds_s = await ask()
             if holds_s > 0:
-                self._kept[question] = (self._clock.monotonic() + holds_s, answer)
-            return answer
+                self._kept[question] = (self._clock.monotonic() + holds_s, response)
+            return response
         finally:
             del self._asking[question]

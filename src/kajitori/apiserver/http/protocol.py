@@ -299,9 +299,9 @@ class HttpConnection(RequestReader, asyncio.Protocol):
                 self._transport.abort()
                 return
             coroutine = carry_on(coroutine, yielded)
-        self._task = self._loop.create_task(self._answer(coroutine))
+        self._task = self._loop.create_task(self._await_response(coroutine))
 
-    async def _answer(self, coroutine: Coroutine[Any, Any, Response]) -> None:
+    async def _await_response(self, coroutine: Coroutine[Any, Any, Response]) -> None:
         try:
             response = await coroutine
             self._task = None
@@ -330,7 +330,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             self._start_stream(encoding.gzipped(response) if packs else response, incoming)
             return
         if encoding.wants_gzip(response, incoming.headers.get("accept-encoding", "")):
-            self._task = self._loop.create_task(self._answer(asyncio.to_thread(encoding.gzipped, response)))
+            self._task = self._loop.create_task(self._await_response(asyncio.to_thread(encoding.gzipped, response)))
             self._response_bytes = len(response.body)
             self._count_memory()
             return

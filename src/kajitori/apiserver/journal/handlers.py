@@ -41,7 +41,7 @@ class JournalHandlers:
             (GROUP, SNAPSHOT.plural, ""): partial(self._serve, self._snapshot),
         }
 
-    async def _serve(self, answer: Callable[[RequestContext], Awaitable[bytes]], context: RequestContext) -> Response:
+    async def _serve(self, respond: Callable[[RequestContext], Awaitable[bytes]], context: RequestContext) -> Response:
         if context.attributes.version != VERSION:
             raise no_such_resource()
         if context.attributes.verb != "list":
@@ -51,7 +51,7 @@ class JournalHandlers:
             raise TooManyRequests("too many queries of the journal are under way: try again")
         self._users.append(user)
         try:
-            return Response(200, await answer(context))
+            return Response(200, await respond(context))
         finally:
             self._users.remove(user)
 

@@ -129,7 +129,7 @@ class ServerMetrics(Metrics):
         self._rejected[verdict] = self._rejected.get(verdict, 0) + 1
 
     def _attempts(self) -> list[tuple[Labels, float]]:
-        """Only failed authentication answers 401, so those responses are the failures."""
+        """Only failed authentication responds 401, so those responses are the failures."""
         codes = [series.codes for series in self._by_labels.values()]
         failed = sum(found.get(401, 0) for found in codes)
         return [

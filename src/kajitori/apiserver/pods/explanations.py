@@ -7,7 +7,7 @@ import orjson
 from kajitori.api.defaults.pods import default_pod
 from kajitori.api.errors import BadRequest, Invalid, RequestEntityTooLarge
 from kajitori.api.kinds import core
-from kajitori.api.kinds.scheduler_queries import ANSWER, EXPLANATION, GROUP, QUERY, TRIAL_WORKLOADS_MAX
+from kajitori.api.kinds.scheduler_queries import EXPLANATION, GROUP, QUERY, RESPONSE, TRIAL_WORKLOADS_MAX
 from kajitori.api.meta import Object, uid_of
 from kajitori.api.metadata import validate_labels
 from kajitori.api.schema.conform import conform_definition
@@ -35,7 +35,7 @@ class Explanations:
         return {
             (GROUP, EXPLANATION.plural, ""): self._explain,
             (GROUP, QUERY.plural, ""): self._watch_queries,
-            (GROUP, ANSWER.plural, ""): self._answer,
+            (GROUP, RESPONSE.plural, ""): self._respond,
         }
 
     async def _explain(self, context: RequestContext) -> Response:
@@ -79,14 +79,14 @@ class Explanations:
         if context.attributes.verb != "watch":
             raise BadRequest("queries can only be watched")
         # A role that may read everything must not take queries away from the scheduler.
-        await self._require(Attributes(context.user, "create", GROUP, ANSWER.version, ANSWER.plural))
+        await self._require(Attributes(context.user, "create", GROUP, RESPONSE.version, RESPONSE.plural))
         return Response(200, source=self._relay.connect(context.query.get("labelSelector").split(",")))
 
-    async def _answer(self, context: RequestContext) -> Response:
+    async def _respond(self, context: RequestContext) -> Response:
         body = _posted(context)
         if context.namespace or not isinstance(body.get("query"), str) or not isinstance(body.get("status"), dict):
             raise BadRequest("an answer has no namespace, and needs `query` (a name) and `status`")
-        await self._relay.answered(body["query"], body["status"])
+        await self._relay.responded(body["query"], body["status"])
         return Response(201, b"{}")
 
     async def _require(self, attributes: Attributes) -> None:

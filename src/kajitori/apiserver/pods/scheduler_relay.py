@@ -97,7 +97,7 @@ class SchedulerRelay:
         name, stored = str(uuid.uuid4()), False
         query = {"apiVersion": QUERY.api_version, "kind": QUERY.kind, "metadata": {"name": name}, "spec": question}
         absent = ServiceUnavailable(f"no running Kajitori scheduler has the profile {question['scheduler']!r}")
-        answer = self._open[name] = asyncio.Future[Object]()
+        response = self._open[name] = asyncio.Future[Object]()
         try:
             if not self._send(query):
                 if not self._objects.has_other_writers:
@@ -105,7 +105,7 @@ class SchedulerRelay:
                 self._follow_store()
                 stored = True
                 await self._objects.create(QUERY, query)
-            return await within(self._clock, TIMEOUT_S, answer)
+            return await within(self._clock, TIMEOUT_S, response)
         except TimeoutError:
             late = ServiceUnavailable(f"the scheduler did not respond within {TIMEOUT_S:g} seconds")
             raise (absent if stored else late) from None
@@ -114,10 +114,10 @@ class SchedulerRelay:
             if stored:
                 await self._clean_up(name)
 
-    async def answered(self, name: str, status: Object) -> None:
+    async def responded(self, name: str, status: Object) -> None:
         if not self._resolve(name, status) and self._objects.has_other_writers:
             with suppress(NotFound):
-                await self._objects.change(QUERY, name, "", partial(_with_answer, status))
+                await self._objects.change(QUERY, name, "", partial(_with_response, status))
 
     def _send(self, query: Object) -> bool:
         """The newest connection wins: an older one may be that of a leader that has been replaced."""
@@ -128,10 +128,10 @@ class SchedulerRelay:
         return False
 
     def _resolve(self, name: str, status: Object) -> bool:
-        answer = self._open.get(name)
-        if answer and not answer.done():
-            answer.set_result(status)
-        return answer is not None
+        response = self._open.get(name)
+        if response and not response.done():
+            response.set_result(status)
+        return response is not None
 
     def _follow_store(self) -> None:
         if self._objects.has_other_writers and self._unsubscribe is None:
@@ -154,5 +154,5 @@ class SchedulerRelay:
                 log.debug("failed to delete the scheduler query %s: %s", each, error)
 
 
-def _with_answer(status: Object, query: Object) -> Object:
+def _with_response(status: Object, query: Object) -> Object:
     return {**query, "answer": status}

@@ -115,7 +115,7 @@ def accepted_of_watch(header: str) -> Accepted:
 
 
 def accepted_as_object(header: str) -> Accepted:
-    """The form of answers that are objects and nothing else. Raises NotAcceptable."""
+    """The form of responses that are objects and nothing else. Raises NotAcceptable."""
     if header in ("", "application/json", "*/*"):
         return _PLAIN
     _check_offered(header)

@@ -71,7 +71,7 @@ class Request:
     """The path as it was sent, percent-encoding and all; what a proxy passes on."""
     connection: Connection | None = None
     trail: Trail | None = None
-    answer_lines: bytes = b""
+    response_lines: bytes = b""
     """Header lines for the response, as they stand on the wire; set on the request's way."""
     received_s: float = 0.0
     """When the pipeline got it, on the monotonic clock."""

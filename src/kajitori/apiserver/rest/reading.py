@@ -210,7 +210,7 @@ async def shown_bodies(
     backend: Backend, resource: Resource, selection: Selection, options: ListOptions
 ) -> tuple[list[bytes], Object]:
     """Bodies for `list_response`, and the list's metadata. When only converted objects can decide a selector, the
-    answer has all of them at once: a limit would count the objects before the selection."""
+    response has all of them at once: a limit would count the objects before the selection."""
     if resource.conversion is None:
         return await list_bodies(backend, resource, selection, options)
     fields = conversion.own_fields(selection)

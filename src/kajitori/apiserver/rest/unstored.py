@@ -60,7 +60,7 @@ def read_posted(
     return document
 
 
-def answer(context: RequestContext, document: Object, status: int = 200) -> Response:
+def respond(context: RequestContext, document: Object, status: int = 200) -> Response:
     """The response in JSON or YAML, as the client wants it. Such kinds have no table. Raises NotAcceptable."""
     accept = accepted_as_object(context.headers.get("accept", ""))
     return Response(status=status, body=encode_document(document, accept), content_type=accept.content_type)
@@ -68,7 +68,7 @@ def answer(context: RequestContext, document: Object, status: int = 200) -> Resp
 
 def success(context: RequestContext, status: int = 201) -> Response:
     document = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": status}
-    return answer(context, document, status)
+    return respond(context, document, status)
 
 
 def only(context: RequestContext, *methods: str) -> None:

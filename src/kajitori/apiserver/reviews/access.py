@@ -12,7 +12,7 @@ from kajitori.apiserver.authz.rules import Rule, compact
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, User, Verdict, decided
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
-from kajitori.apiserver.rest.unstored import answer, only, read_posted
+from kajitori.apiserver.rest.unstored import only, read_posted, respond
 from kajitori.kit.clock import Clock
 
 _GROUP = "authorization.k8s.io"
@@ -69,7 +69,7 @@ class AccessReviews:
             status["reason"] = reason
         if ignored:
             status["evaluationError"] = "; ".join(ignored)
-        return answer(context, {**review, "status": status}, 201)
+        return respond(context, {**review, "status": status}, 201)
 
     async def _self_rules(self, context: RequestContext) -> Response:
         only(context, "POST")
@@ -88,7 +88,7 @@ class AccessReviews:
         }
         if errors := incomplete + aggregated(self._rbac.missing_roles(context.user, namespace)):
             status["evaluationError"] = aggregated(errors)[0]
-        return answer(context, {**review, "metadata": {}, "spec": {}, "status": status}, 201)
+        return respond(context, {**review, "metadata": {}, "spec": {}, "status": status}, 201)
 
 
 def _subject(spec: Object) -> User:

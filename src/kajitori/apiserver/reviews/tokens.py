@@ -11,7 +11,7 @@ from kajitori.apiserver.authn.service_accounts import InvalidToken
 from kajitori.apiserver.authn.user_info import user_info
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
-from kajitori.apiserver.rest.unstored import answer, only, read_posted
+from kajitori.apiserver.rest.unstored import only, read_posted, respond
 from kajitori.kit.clock import Clock
 
 _GROUP = "authentication.k8s.io"
@@ -45,10 +45,10 @@ class IdentityReviews:
             status = {"user": {}, "error": f"[{_INVALID}, {rejected.why}]"}
         except Unauthorized:
             status = {"user": {}, "error": _INVALID}
-        return answer(context, {**review, "status": status}, 201)
+        return respond(context, {**review, "status": status}, 201)
 
     async def _self(self, context: RequestContext) -> Response:
         only(context, "POST")
         review = read_posted(context, authentication.SELF_SUBJECT_REVIEW, self._clock)
         metadata, status = {"creationTimestamp": timestamp(self._clock.now())}, {"userInfo": user_info(context.user)}
-        return answer(context, {**review, "metadata": metadata, "status": status}, 201)
+        return respond(context, {**review, "metadata": metadata, "status": status}, 201)

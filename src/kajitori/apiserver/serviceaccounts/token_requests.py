@@ -15,7 +15,7 @@ from kajitori.apiserver.requests.interfaces import Authorizer, Objects
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.metadata import SYSTEM_FIELDS
-from kajitori.apiserver.rest.unstored import answer, only, read_posted
+from kajitori.apiserver.rest.unstored import only, read_posted, respond
 from kajitori.apiserver.serviceaccounts.node_tokens import ANOTHER_UID, NodeTokens
 from kajitori.kit.clock import Clock
 
@@ -81,7 +81,7 @@ class TokenRequests:
             "spec": {**spec, "boundObjectRef": spec.get("boundObjectRef")},
             "status": {"token": token, "expirationTimestamp": timestamp(now_s + lifetime_s)},
         }
-        return answer(context, document, 201)
+        return respond(context, document, 201)
 
     async def settled(self, context: RequestContext, request: Object) -> Object:
         """The request as it will be granted, for validating admission. Raises StatusError."""

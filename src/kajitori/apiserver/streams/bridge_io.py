@@ -40,7 +40,7 @@ async def translate(context: RequestContext, address: Address, target: str, prot
         "content-length": "0",
     }
     try:
-        answer = await upgraded(address, "POST", target, headers)
+        response = await upgraded(address, "POST", target, headers)
     except (StatusError, OSError, EOFError, Disconnected) as error:
         if isinstance(wire, RemoteCommand):
             why = dial_words(address, error.__cause__ or error)
@@ -48,12 +48,12 @@ async def translate(context: RequestContext, address: Address, target: str, prot
                 context, agreed, wire, f'error sending request: Post "https://{address}{target}": {why}'
             )
         raise error if isinstance(error, StatusError) else not_dialled(address, error) from error
-    if isinstance(answer, Response):
+    if isinstance(response, Response):
         if isinstance(wire, RemoteCommand):
-            said = answer.body.decode(errors="replace").strip()
+            said = response.body.decode(errors="replace").strip()
             return await _reject(context, agreed, wire, f"unable to upgrade connection: {said}")
-        return answer
-    backend, _ = answer
+        return response
+    backend, _ = response
     try:
         client = await context.take_connection()
         client[1].write(agreed)

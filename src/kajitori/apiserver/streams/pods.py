@@ -90,11 +90,11 @@ class PodStreams:
         query = f"?{_in_order(options.items())}" if options else ""
         address = self._address(pod)
         try:
-            answer = await relay(address, "GET", target + query, {"accept": "*/*"})
+            response = await relay(address, "GET", target + query, {"accept": "*/*"})
         except ServiceUnavailable as error:
             why = dial_words(address, error.__cause__ or error)
             raise StatusError(f'Get "https://{address}{target}{query}": {why}') from error
-        return await _or_rejection(answer)
+        return await _or_rejection(response)
 
     async def _exec(self, context: RequestContext) -> Response:
         pod = await self._pod(context)
@@ -162,18 +162,18 @@ class PodStreams:
         return self._kubelets.address_of(node)
 
 
-async def _or_rejection(answer: Response) -> Response:
+async def _or_rejection(response: Response) -> Response:
     """Returns the kubelet's response. A rejection in plain text becomes the message of a Status. Raises StatusError."""
-    if answer.status < 300:
-        return answer
+    if response.status < 300:
+        return response
     text = b""
-    if answer.stream is not None:
-        async for piece in answer.stream:
+    if response.stream is not None:
+        async for piece in response.stream:
             text += piece
             if len(text) >= _REJECTION_BYTES_MAX:
                 break
     message = text[:_REJECTION_BYTES_MAX].decode(errors="replace")
-    raise _REJECTIONS.get(answer.status, InternalError)(message)
+    raise _REJECTIONS.get(response.status, InternalError)(message)
 
 
 def asked_ports(given: Iterable[str]) -> list[int]:

@@ -124,8 +124,8 @@ class Proxies:
         if "text/html" in headers.get("accept", ""):
             headers["accept-encoding"] = "identity"  # links in a compressed page could not be changed
         headers["x-forwarded-uri"] = quote(prefix, safe=_PATH_CHARACTERS) + target.partition("?")[0]
-        answer = await relay(address, context.method, target, headers, context.body)
-        return through_proxy(answer, Links(prefix, (str(address), address.host, context.headers.get("host", ""))))
+        response = await relay(address, context.method, target, headers, context.body)
+        return through_proxy(response, Links(prefix, (str(address), address.host, context.headers.get("host", ""))))
 
 
 def _pod_port(pod: Object, port: str) -> str:
@@ -157,16 +157,16 @@ def _marker(context: RequestContext) -> str:
     return f"/{context.name}/proxy"
 
 
-def through_proxy(answer: Response, links: Links) -> Response:
+def through_proxy(response: Response, links: Links) -> Response:
     """Changes redirects and the links of HTML pages so that they lead through the proxy."""
-    headers = dict(answer.headers)
+    headers = dict(response.headers)
     if any(name.lower() == "location" for name in headers):
-        answer.headers = tuple(
-            (name, links.moved(value) if name.lower() == "location" else value) for name, value in answer.headers
+        response.headers = tuple(
+            (name, links.moved(value) if name.lower() == "location" else value) for name, value in response.headers
         )
-    elif answer.stream is not None and _is_plain_html(answer.content_type, headers):
-        answer.stream = links.page(answer.stream)
-    return answer
+    elif response.stream is not None and _is_plain_html(response.content_type, headers):
+        response.stream = links.page(response.stream)
+    return response
 
 
 def _is_plain_html(content_type: str, headers: Mapping[str, str]) -> bool:

@@ -46,11 +46,11 @@ async def relay(
         idle, sent["connection"] = IdleConnections(SystemClock(), 0), "close"
     try:
         head = encode_head(method, target, sent)
-        connection, status, answered = await idle.request(address, head, body, again=True)
+        connection, status, responded = await idle.request(address, head, body, again=True)
     except Disconnected as error:
         raise ServiceUnavailable(f"error trying to reach service: {dial_words(address, error)}") from error
-    kept = handed_on(answered)
-    content_type = answered.get("content-type", "")
+    kept = handed_on(responded)
+    content_type = responded.get("content-type", "")
     if method == "HEAD":
         connection.close()  # a response to HEAD has no body, whatever its length says
         return Response(status, b"", content_type, kept)

@@ -17,7 +17,7 @@ from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
-from kajitori.apiserver.rest.unstored import answer, only
+from kajitori.apiserver.rest.unstored import only, respond
 from kajitori.kit.clock import Clock, within
 
 log = logging.getLogger(__name__)
@@ -59,7 +59,7 @@ class ResourceMetrics:
             for node in chosen
             if name_of(node) in summaries
         ]
-        return self._answer(context, NODE_METRICS, items)
+        return self._respond(context, NODE_METRICS, items)
 
     async def _pods(self, context: RequestContext) -> Response:
         only(context, "GET")
@@ -76,7 +76,7 @@ class ResourceMetrics:
                 containers = list(_containers(measured))
                 if pod is not None and containers:
                     items.append(self._metrics("PodMetrics", pod, {"containers": containers}))
-        return self._answer(context, POD_METRICS, items)
+        return self._respond(context, POD_METRICS, items)
 
     def _node(self, name: str) -> Object:
         node = self._objects.cached(core.NODE, name)
@@ -108,16 +108,16 @@ class ResourceMetrics:
         return {**head, "timestamp": now, "window": _WINDOW, **content}
 
     @staticmethod
-    def _answer(context: RequestContext, resource: Resource, items: list[Object]) -> Response:
+    def _respond(context: RequestContext, resource: Resource, items: list[Object]) -> Response:
         if not context.name:
             ordered = sorted(items, key=lambda item: (item["metadata"].get("namespace", ""), item["metadata"]["name"]))
             head = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": {}}
-            return answer(context, {**head, "items": ordered})
+            return respond(context, {**head, "items": ordered})
         if not items:
             if resource is NODE_METRICS:
                 raise ServiceUnavailable(f"the kubelet of node {context.name} does not respond")
             raise NotFound.of(GROUP, resource.plural, context.name)
-        return answer(context, items[0])
+        return respond(context, items[0])
 
 
 def _selected(objects: list[Object], context: RequestContext) -> list[Object]:

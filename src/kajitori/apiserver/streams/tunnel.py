@@ -65,10 +65,10 @@ async def pass_through(
     replace the client's own, which are otherwise sent without its credentials."""
     sent = headers if headers is not None else forwarded_headers(context.headers, str(address))
     try:
-        answer = await upgraded(address, context.method, target, sent)
-        if isinstance(answer, Response):
-            return answer
-        backend, head = answer
+        response = await upgraded(address, context.method, target, sent)
+        if isinstance(response, Response):
+            return response
+        backend, head = response
         try:
             client = await context.take_connection()
             with contextlib.closing(client[1]):
@@ -82,7 +82,7 @@ async def pass_through(
 
 
 def not_dialled(address: Address, error: BaseException) -> StatusError:
-    """The error for a failed connection. Upstream answers 500 without a reason."""
+    """The error for a failed connection. Upstream responds 500 without a reason."""
     return StatusError(f"error dialing backend: {dial_words(address, error)}")
 
 

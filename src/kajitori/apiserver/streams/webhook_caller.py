@@ -2,7 +2,7 @@
 
 | bounded | how | when it is full |
 |---|---|---|
-| answer | `ANSWER_BYTES_MAX` | the call fails |
+| answer | `RESPONSE_BYTES_MAX` | the call fails |
 | connections kept for later | `IDLE_MAX` | the one that was idle for longest is closed |
 """
 
@@ -30,7 +30,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import Clock, within
 
-ANSWER_BYTES_MAX = 3 << 20
+RESPONSE_BYTES_MAX = 3 << 20
 IDLE_MAX = 64
 ATTEMPTS_MAX = 10
 """How often a request is repeated if the response has Retry-After."""
@@ -95,17 +95,17 @@ class WebhookCaller:
 
     async def _ask(self, role: "_Role", address: Address, target: str, body: bytes) -> bytes:
         for attempt in range(ATTEMPTS_MAX + 1):
-            status, headers, answer = await self._post(role, address, target, body)
+            status, headers, response = await self._post(role, address, target, body)
             pause_s = _pause_s(status, headers)
             if pause_s is None or attempt == ATTEMPTS_MAX:
                 break
             await self._clock.sleep(pause_s)
         media = headers.get("content-type", "")
         if not 200 <= status <= 206:
-            raise CallFailed(rejection(status, media, answer))
-        if not answer:
+            raise CallFailed(rejection(status, media, response))
+        if not response:
             raise CallFailed(f"0-length response with status code: {status} and content type: {media}")
-        return answer
+        return response
 
     async def _post(
         self, role: "_Role", address: Address, target: str, body: bytes
@@ -118,12 +118,12 @@ class WebhookCaller:
         head = encode_head("POST", target, sent)
         connection, status, headers = await self._idle.request(address, head, body, again=True)
         try:
-            answer = _unpacked(await _read(connection), headers.get("content-encoding", ""))
+            response = _unpacked(await _read(connection), headers.get("content-encoding", ""))
         except BaseException:
             connection.close()
             raise
         self._idle.keep(connection, address)
-        return status, headers, answer
+        return status, headers, response
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,8 +176,8 @@ async def _read(connection: Connection) -> bytes:
     async for piece in connection.pieces():
         pieces.append(piece)
         size += len(piece)
-        if size > ANSWER_BYTES_MAX:
-            raise ValueError(f"the response is longer than {ANSWER_BYTES_MAX} bytes")
+        if size > RESPONSE_BYTES_MAX:
+            raise ValueError(f"the response is longer than {RESPONSE_BYTES_MAX} bytes")
     return b"".join(pieces)
 
 
@@ -187,11 +187,11 @@ def _unpacked(body: bytes, encoding: str) -> bytes:
         return body
     unpacker = zlib.decompressobj(zlib.MAX_WBITS | 16)
     try:
-        whole = unpacker.decompress(body, ANSWER_BYTES_MAX)
+        whole = unpacker.decompress(body, RESPONSE_BYTES_MAX)
     except zlib.error as error:
         raise ValueError(f"cannot decompress the response: {error}") from None
     if unpacker.unconsumed_tail:
-        raise ValueError(f"the response is longer than {ANSWER_BYTES_MAX} bytes")
+        raise ValueError(f"the response is longer than {RESPONSE_BYTES_MAX} bytes")
     return whole
 
 

@@ -42,7 +42,7 @@ _LOG: Mapping[str, Framed] = {_NONE: WebSocket.message, **_BYTES}
 class Handshake(NamedTuple):
     """The response to the client, and the function that makes a message from a piece."""
 
-    answer: bytes
+    response: bytes
     framed: Framed
 
 
@@ -89,7 +89,7 @@ async def send_body(context: RequestContext, accepted: Handshake, response: Resp
     async with contextlib.aclosing(_pieces(response)) as pieces:
         reader, writer = await context.take_connection()
         try:
-            writer.write(accepted.answer)
+            writer.write(accepted.response)
             await until_either_ends(_send(writer, pieces, accepted.framed), _listen(reader, writer))
         finally:
             writer.close()
@@ -106,7 +106,7 @@ async def send_events(context: RequestContext, accepted: Handshake, response: Re
     except BaseException:
         source.stop()
         raise
-    writer.write(accepted.answer)
+    writer.write(accepted.response)
     if isinstance(writer.transport, Outgoing):
         writer.transport.account.retains = response.retains
     Events(reader, writer, accepted.framed, source).begin()

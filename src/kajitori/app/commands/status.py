@@ -18,7 +18,7 @@ from kajitori.host.clock_skew import skewed_clocks
 from kajitori.host.processes import is_part, parts_of, read_state, workers_of
 from kajitori.kit.clock import SystemClock
 
-ANSWER_LIMIT_S = 5.0
+RESPONSE_LIMIT_S = 5.0
 
 
 def cluster_status(data_dir: Path) -> ClusterStatus:
@@ -58,7 +58,7 @@ async def ask_api(layout: Layout) -> tuple[str, dict[str, str]]:
     except KubeconfigError as error:
         return str(error), {}
     try:
-        async with asyncio.timeout(ANSWER_LIMIT_S):
+        async with asyncio.timeout(RESPONSE_LIMIT_S):
             code, _, body = await client.raw("GET", "/readyz")
             if code != 200:
                 return f"not ready: {body.decode(errors='replace').strip().splitlines()[0]}", {}
@@ -66,7 +66,7 @@ async def ask_api(layout: Layout) -> tuple[str, dict[str, str]]:
     except (Disconnected, StatusError) as error:
         return str(error), {}
     except TimeoutError:
-        return f"no response within {ANSWER_LIMIT_S:.0f} s", {}
+        return f"no response within {RESPONSE_LIMIT_S:.0f} s", {}
     finally:
         await client.close()
     return "ok", {name_of(node): "Ready" if condition_is(node, "Ready") else "NotReady" for node in nodes.items}

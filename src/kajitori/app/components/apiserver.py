@@ -73,7 +73,7 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
             storage, used = await links.open_storage(where)
         try:
             if record.store == ETCD:
-                await _answering(storage, clock)
+                await _responding(storage, clock)
                 if is_leading(links.worker_group if links else None):
                     maintenance = _start_etcd_maintenance(layout, storage, clock)
             await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links, began_s)
@@ -107,7 +107,7 @@ def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> a
     return asyncio.create_task(Maintenance(layout, storage, clock).run(), name="etcd maintenance")
 
 
-async def _answering(storage: Storage, clock: Clock) -> None:
+async def _responding(storage: Storage, clock: Clock) -> None:
     """Wait for etcd, which starts at the same time, and perhaps for a majority of its members."""
     told = ""
     while True:

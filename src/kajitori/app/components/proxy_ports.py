@@ -8,7 +8,7 @@ from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Metrics
 from kajitori.kit.health import Health
-from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.http_messages import Request, Response
 from kajitori.kit.version import build_info
 from kajitori.network.proxy.proxy import Reports
 from kajitori.serving.port import StatusPort
@@ -33,5 +33,5 @@ async def serve_metrics(reports: Reports, client: HttpClient, clock: Clock) -> N
     await StatusPort(clock, Health(), metrics, pages={"/proxyMode": _mode}).run(_THIS_MACHINE, PROXY_METRICS_PORT)
 
 
-async def _mode(_: Request) -> Answer:
-    return Answer(b"nftables", headers={"X-Content-Type-Options": "nosniff"})
+async def _mode(_: Request) -> Response:
+    return Response(b"nftables", headers={"X-Content-Type-Options": "nosniff"})

@@ -115,8 +115,8 @@ def _store_of(servers: str) -> str:
         return "memory"
     without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        with without_proxy.open(servers.split(",")[0] + _DATA_DIR_PATH, timeout=10) as answer:
-            return f"sqlite:{answer.read().decode()}/store.db"
+        with without_proxy.open(servers.split(",")[0] + _DATA_DIR_PATH, timeout=10) as response:
+            return f"sqlite:{response.read().decode()}/store.db"
     except OSError:
         return "etcd://" + ",".join(urlsplit(server).netloc for server in servers.split(","))
 

@@ -53,11 +53,11 @@ async def _live(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[
         kubeconfig = folder / str(request["id"]) / KUBECONFIG  # libraries remember clients by this name
         kubeconfig.parent.mkdir()
         keys.write_kubeconfig(kubeconfig, cluster.port)
-        _answer(id=request["id"], pid=os.getpid(), port=cluster.port, kubeconfig=str(kubeconfig))
+        _respond(id=request["id"], pid=os.getpid(), port=cluster.port, kubeconfig=str(kubeconfig))
         await stopping.wait()
 
 
-def _answer(**fields: Any) -> None:
+def _respond(**fields: Any) -> None:
     """One write for each line, so that lines of several processes do not mix."""
     os.write(sys.stdout.fileno(), json.dumps(fields).encode() + b"\n")
 
@@ -73,7 +73,7 @@ def _fork(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[str, A
         os.dup2(os.open(os.devnull, os.O_RDONLY), sys.stdin.fileno())
         uvloop.run(_live(folder, keys, storage, request))
     except BaseException as error:
-        _answer(id=request["id"], error=one_line(error))
+        _respond(id=request["id"], error=one_line(error))
         code = 1
     finally:
         os._exit(code)

@@ -22,7 +22,7 @@ from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Metrics
 from kajitori.kit.health import Health
-from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.http_messages import Request, Response
 from kajitori.kit.version import VERSION, build_info
 from kajitori.serving.about import About
 from kajitori.serving.guard import OPEN_PATHS, Guard
@@ -78,10 +78,10 @@ class Status:
 def configuration_page(name: str, document: Object) -> Page:
     """The page `/configz` with the configuration of a component, as upstream's components serve it."""
     headers = {"X-Content-Type-Options": "nosniff"}
-    answer = Answer(json.dumps({name: document}).encode(), "application/json", headers=headers)
+    response = Response(json.dumps({name: document}).encode(), "application/json", headers=headers)
 
-    async def page(_request: Request) -> Answer:
-        return answer
+    async def page(_request: Request) -> Response:
+        return response
 
     return page
 

@@ -24,7 +24,7 @@ _REASONS = {
     404: "the server could not find the requested resource",
     503: "the server is currently unable to handle the request",
 }
-"""Messages for answers that have none."""
+"""Messages for responses that have none."""
 _WINDOW_S = 60
 """The window of a metric whose server does not report one."""
 

@@ -163,7 +163,8 @@ class NodeLifecycleController(Controller):
             await self.writes.patch(NODE, node, {"metadata": meta, "spec": {"taints": taints or None}})
 
     async def _make_sure(self, name: str) -> None:
-        """Check that the API server answers: while it does not, nodes only seem silent, and their time starts again."""
+        """Check that the API server responds: while it does not, nodes only seem silent, and their time starts
+        again."""
         try:
             await self.client.get(NODE, name)
         except NotFound:

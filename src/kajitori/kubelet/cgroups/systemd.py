@@ -14,7 +14,7 @@ from kajitori.kubelet.runtime.cgroup_names import unit_of
 from kajitori.kubelet.runtime.interface import Resources
 
 MANAGER = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager")
-ANSWER_S = 10
+RESPONSE_S = 10
 INFINITY = 2**64 - 1
 PERCENT_US = 10_000
 """One percent of a processor, in microseconds a second: systemd knows no smaller steps."""
@@ -73,6 +73,6 @@ def _words(listed: list[Property]) -> list[str]:
 
 async def _call(method: str, signature: str, *arguments: str) -> tuple[int, str]:
     try:
-        return await run("busctl", f"--timeout={ANSWER_S}", "call", *MANAGER, method, signature, *arguments)
+        return await run("busctl", f"--timeout={RESPONSE_S}", "call", *MANAGER, method, signature, *arguments)
     except OSError as error:
         raise SliceFailure(f"cannot run systemd's busctl: {error}") from error

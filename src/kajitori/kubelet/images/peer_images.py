@@ -31,7 +31,7 @@ ASKED_MAX = 3
 """The number of nodes that are asked for one image."""
 COPIES_AT_ONCE = 2
 SILENCE_S = 20.0
-"""The longest time without an answer or a further piece."""
+"""The longest time without a response or a further piece."""
 AVOIDED_S = 600.0
 """How long a node is not asked again that broke off or was too slow, as each pod with a new image waits for it."""
 _PORT = 10250
@@ -119,10 +119,10 @@ class PeerImages:
         end.start()
         try:
             connection.request("GET", f"/loadedImages?{urlencode({'name': image})}")
-            answer = connection.getresponse()
-            if answer.status != http.client.OK:
+            response = connection.getresponse()
+            if response.status != http.client.OK:
                 return False
-            self._import(answer, image)
+            self._import(response, image)
             return True
         finally:
             end.cancel()

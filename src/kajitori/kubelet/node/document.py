@@ -96,7 +96,7 @@ def node_labels(machine: Machine, config: KubeletConfig) -> dict[str, str]:
 def conditions(
     health: RuntimeHealth | None, pressure: Pressure, old: Sequence[Object], now_s: float, problem: str = ""
 ) -> list[Object]:
-    """`health` is None when the runtime does not answer."""
+    """`health` is None when the runtime does not respond."""
     found = [dict(condition) for condition in old]
     now = timestamp(now_s)
     pressed = {"MemoryPressure": pressure.memory, "DiskPressure": pressure.disk, "PIDPressure": pressure.processes}

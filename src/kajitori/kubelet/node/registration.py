@@ -42,7 +42,7 @@ RUNTIME_AWAY_MAX_S = 30.0
 
 @dataclass(frozen=True, slots=True)
 class _Seen:
-    """The runtime's last answers."""
+    """The runtime's last responses."""
 
     health: RuntimeHealth | None
     version: RuntimeVersion
@@ -74,7 +74,7 @@ class NodeRegistration:
         self._told_at_s = float("-inf")
         self._seen = _Seen(None, RuntimeVersion("containerd", ""), ())
         self._seen_at_s = float("-inf")
-        self._answers = False
+        self._responses = False
         self.problem = ""
         """The reason why the node takes no pods although its runtime could."""
 
@@ -101,10 +101,10 @@ class NodeRegistration:
 
     async def _status(self) -> Object:
         old = self._told or self._node.get("status") or {}
-        self._answers = False
+        self._responses = False
         try:
             self._seen = await self._observe()
-            self._seen_at_s, self._answers = self._clock.monotonic(), True
+            self._seen_at_s, self._responses = self._clock.monotonic(), True
         except RuntimeFailure as error:
             logger.info("the runtime does not respond: %s", error)
         away_s = self._clock.monotonic() - self._seen_at_s
@@ -177,7 +177,7 @@ class NodeRegistration:
         status = await self._status()
         is_ready = any(c["type"] == "Ready" and c["status"] == "True" for c in status["conditions"])
         if _essence(status) == _essence(self._told) and not self._is_stale():
-            return is_ready and self._answers
+            return is_ready and self._responses
         # A strategic merge would take two addresses of one type for the same.
         change = {"status": {**status, "addresses": [*status["addresses"], {"$patch": "replace"}]}}
         try:
@@ -190,7 +190,7 @@ class NodeRegistration:
         except (StatusError, Disconnected) as error:
             logger.info("node status: %s", error)
             return False
-        return is_ready and self._answers
+        return is_ready and self._responses
 
     def _is_stale(self) -> bool:
         return self._clock.monotonic() - self._told_at_s >= self._config.status_every_s

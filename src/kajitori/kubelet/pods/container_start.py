@@ -47,7 +47,7 @@ CONFIG_RETRY_S = 5.0
 CREATE_RETRY_S = 10.0
 
 RecordEvent = Callable[[str, str, str], None]
-Answer = TypeVar("Answer")
+Response = TypeVar("Response")
 
 
 class StartProblem(Exception):
@@ -265,7 +265,7 @@ class ContainerStarter:
         return path
 
 
-async def _whole(call: Coroutine[Any, Any, Answer]) -> Answer:
+async def _whole(call: Coroutine[Any, Any, Response]) -> Response:
     """Let a call finish once it has begun, even if its container is no longer wanted: when a call is cancelled, the
     runtime kills what it is just making."""
     task = asyncio.ensure_future(call)

@@ -42,8 +42,8 @@ class ManifestUrl:
     def _fetch(self) -> bytes:
         from urllib.request import urlopen
 
-        with urlopen(self._request, timeout=LIMIT_S) as answer:
-            text: bytes = answer.read(FILE_BYTES_MAX + 1)
+        with urlopen(self._request, timeout=LIMIT_S) as response:
+            text: bytes = response.read(FILE_BYTES_MAX + 1)
         if not text or len(text) > FILE_BYTES_MAX:
             raise BadManifest("empty" if not text else f"larger than {FILE_BYTES_MAX} bytes")
         return text

@@ -93,8 +93,8 @@ class WatchedObjects:
         }
         account = pod["spec"].get("serviceAccountName") or "default"
         issued_s = self._clock.now()
-        answer = await self._client.create(
+        response = await self._client.create(
             SERVICE_ACCOUNT, request, namespace_of(pod), name=account, subresource="token"
         )
-        status = answer["status"]
+        status = response["status"]
         return Token(status["token"], parse_timestamp(status["expirationTimestamp"]), issued_s)

@@ -18,9 +18,9 @@ def _request(service: str) -> bytes:
     return bytes_field(1, service.encode()) if service else b""
 
 
-def _status(answer: bytes) -> int:
+def _status(response: bytes) -> int:
     """HealthCheckResponse{status = 1}; absent means 0, UNKNOWN."""
-    return answer[1] if len(answer) >= 2 and answer[0] == 0x08 else 0
+    return response[1] if len(response) >= 2 and response[0] == 0x08 else 0
 
 
 async def probe_grpc(ip: str, port: int, service: str, timeout_s: float) -> Outcome:

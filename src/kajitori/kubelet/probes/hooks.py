@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from kajitori.api.meta import Object
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.probes.http import BadAnswer, HttpRequest, PlainAnswer, UnknownPort, get, request_of
+from kajitori.kubelet.probes.http import BadResponse, HttpRequest, PlainResponse, UnknownPort, get, request_of
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
 
 AGENT = "kube-lifecycle"
@@ -45,7 +45,7 @@ async def run_hook(handler: Object, target: HookTarget, runtime: Runtime, clock:
     elif (http := handler.get("httpGet")) is not None:
         try:
             await _ask(request_of(http, target.container, target.pod_ip, AGENT), warn)
-        except (BadAnswer, OSError, UnknownPort) as error:
+        except (BadResponse, OSError, UnknownPort) as error:
             path = http.get("path") or "/"
             raise HookFailed(f"HTTP lifecycle hook ({path}) {where} failed - error: {error}") from None
     elif (sleep := handler.get("sleep")) is not None:
@@ -53,11 +53,11 @@ async def run_hook(handler: Object, target: HookTarget, runtime: Runtime, clock:
 
 
 async def _ask(request: HttpRequest, warn: Warn) -> None:
-    """Any answer counts as success, whatever its status. A server that speaks HTTP where HTTPS was expected is asked
+    """Any response counts as success, whatever its status. A server that speaks HTTP where HTTPS was expected is asked
     again over HTTP."""
     try:
         await get(request)
-    except PlainAnswer:
+    except PlainResponse:
         await get(request.plain())
         text = f"request to HTTPS lifecycle hook {request.address} got HTTP response, retry with HTTP succeeded"
         warn("LifecycleHTTPFallback", text)

@@ -56,7 +56,7 @@ class HttpRequest:
 
 
 @dataclass(frozen=True, slots=True)
-class HttpAnswer:
+class HttpResponse:
     status: int
     location: str = ""
     body: str = ""
@@ -80,11 +80,11 @@ class _Progress:
     in_body: bool = False
 
 
-class BadAnswer(Exception):
+class BadResponse(Exception):
     """The server answered, but not in HTTP."""
 
 
-class PlainAnswer(BadAnswer):
+class PlainResponse(BadResponse):
     """An HTTP answer where TLS was expected."""
 
 
@@ -135,7 +135,7 @@ async def probe_http(request: HttpRequest, clock: Clock, timeout_s: float) -> Ou
         return Outcome(False, f'Get "{request.url}": {why}')
     except OSError as error:
         return Outcome(False, f'Get "{request.url}": dial tcp {request.address}: {describe(error)}')
-    except BadAnswer as error:
+    except BadResponse as error:
         return Outcome(False, f'Get "{request.url}": {error}')
 
 
@@ -150,17 +150,17 @@ async def _follow(first: HttpRequest, progress: _Progress) -> Outcome:
     """Follows redirects. One to another host counts as success, because a probe asks only its own container."""
     request = first
     for _ in range(REDIRECTS_MAX):
-        answer = await get(request, progress)
-        if answer.status in (301, 302, 303, 307, 308) and answer.location:
-            target = redirected(request, answer.location)
+        response = await get(request, progress)
+        if response.status in (301, 302, 303, 307, 308) and response.location:
+            target = redirected(request, response.location)
             if target.host == first.host:
                 request = target
                 continue
-        if 300 <= answer.status < 400:
-            return Outcome(True, warning=f"Probe terminated redirects, Response body: {answer.body}")
-        if 200 <= answer.status < 300:
+        if 300 <= response.status < 400:
+            return Outcome(True, warning=f"Probe terminated redirects, Response body: {response.body}")
+        if 200 <= response.status < 300:
             return Outcome(True)
-        return Outcome(False, f"HTTP probe failed with statuscode: {answer.status}")
+        return Outcome(False, f"HTTP probe failed with statuscode: {response.status}")
     return Outcome(False, f'Get "{request.url}": stopped after {REDIRECTS_MAX} redirects')
 
 
@@ -170,9 +170,9 @@ def redirected(request: HttpRequest, location: str) -> HttpRequest:
         target = urlsplit(urljoin(request.url, location))
         scheme, host, port = target.scheme, target.hostname or "", target.port
     except ValueError:
-        raise BadAnswer(f'failed to parse Location header "{location}"') from None
+        raise BadResponse(f'failed to parse Location header "{location}"') from None
     if scheme not in _PORTS:
-        raise BadAnswer(f'unsupported protocol scheme "{scheme}"')
+        raise BadResponse(f'unsupported protocol scheme "{scheme}"')
     headers = request.headers
     if urlsplit(location).netloc:
         # A Host header that the user has set belongs to the first address only.
@@ -181,36 +181,36 @@ def redirected(request: HttpRequest, location: str) -> HttpRequest:
     return replace(request, scheme=scheme, host=host, port=port or _PORTS[scheme], path=path, headers=headers)
 
 
-async def get(request: HttpRequest, progress: _Progress | None = None) -> HttpAnswer:
+async def get(request: HttpRequest, progress: _Progress | None = None) -> HttpResponse:
     """Raises BadAnswer and OSError. With `progress` it reads the body too, and may raise ProbeError."""
     for name, value in request.headers:
         if any(character < " " and character != "\t" for character in value):
-            raise BadAnswer(f'net/http: invalid header field value for "{name}"')
+            raise BadResponse(f'net/http: invalid header field value for "{name}"')
     tls = _insecure() if request.scheme == "https" else None
     try:
         reader, writer = await asyncio.open_connection(request.host, request.port, ssl=tls, limit=HEADER_BYTES_MAX)
     except ssl.SSLError as error:
         # OpenSSL's reasons for a server that answers the greeting in plain text.
         if error.reason in ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "RECORD_LAYER_FAILURE"):
-            raise PlainAnswer("http: server gave HTTP response to HTTPS client") from None
-        raise BadAnswer(f"tls: {(error.reason or str(error)).replace('_', ' ').lower()}") from None
+            raise PlainResponse("http: server gave HTTP response to HTTPS client") from None
+        raise BadResponse(f"tls: {(error.reason or str(error)).replace('_', ' ').lower()}") from None
     except ValueError:  # the host is no valid name
-        raise BadAnswer(f"dial tcp: lookup {request.host}: no such host") from None
+        raise BadResponse(f"dial tcp: lookup {request.host}: no such host") from None
     try:
         writer.write(_head(request))
-        return await _answer(reader, progress)
+        return await _respond(reader, progress)
     except (ValueError, asyncio.LimitOverrunError):
-        raise BadAnswer("net/http: HTTP/1.x transport connection broken: malformed HTTP response") from None
+        raise BadResponse("net/http: HTTP/1.x transport connection broken: malformed HTTP response") from None
     finally:
         writer.close()
 
 
-async def _answer(reader: asyncio.StreamReader, progress: _Progress | None) -> HttpAnswer:
+async def _respond(reader: asyncio.StreamReader, progress: _Progress | None) -> HttpResponse:
     """Returns the final answer; others, such as 103 Early Hints, may come before it. Lines may end in LF alone."""
     while True:
         first = (await reader.readline()).decode("latin-1")
         if not first:
-            raise BadAnswer("EOF")
+            raise BadResponse("EOF")
         version, _, rest = first.strip().partition(" ")
         if not version.startswith("HTTP/"):
             raise ValueError(first)
@@ -227,7 +227,7 @@ async def _answer(reader: asyncio.StreamReader, progress: _Progress | None) -> H
             if progress is not None and 200 <= status != 204 and not 300 <= status < 400:
                 progress.in_body = True
                 await _read_body(reader, headers)
-            return HttpAnswer(status, headers.get("location", ""), body.decode(errors="replace"))
+            return HttpResponse(status, headers.get("location", ""), body.decode(errors="replace"))
 
 
 async def _read_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> None:

@@ -117,7 +117,7 @@ class Containerd:
     async def ready(self, runtime: Runtime) -> None:
         """Wait until CRI answers and the sandbox image is there; raises ContainerdError when it takes too long."""
         try:
-            await within(self._clock, READY_TIMEOUT_S, self._answers(runtime))
+            await within(self._clock, READY_TIMEOUT_S, self._responds(runtime))
         except TimeoutError:
             raise ContainerdError(
                 f"containerd did not respond on {self._config.socket} within {READY_TIMEOUT_S:g} s; see "
@@ -144,7 +144,7 @@ class Containerd:
             logger.info("restarting containerd, because the sandbox image has changed")
             await self.stop()
 
-    async def _answers(self, runtime: Runtime) -> None:
+    async def _responds(self, runtime: Runtime) -> None:
         while True:
             if self._child is not None and self._child.returncode is not None:
                 raise self._ended_at_once()

@@ -1,8 +1,8 @@
 """Asks programs for the credentials of registries (KEP-2133): cloud registries use short-lived passwords.
 
-A program gets the name of one image on its standard input, and answers with places and credentials as in a pull secret.
-It also says for how long, and for which images, the answer holds. If a program fails, the pod only lacks these
-credentials: the registry may want none.
+A program gets the name of one image on its standard input, and responds with places and credentials as in a pull
+secret. It also says for how long, and for which images, the response holds. If a program fails, the pod only lacks
+these credentials: the registry may want none.
 """
 
 import asyncio
@@ -30,13 +30,13 @@ logger = logging.getLogger(__name__)
 
 LIMIT_S = 60.0
 TOKEN_S = 3600
-ANSWERS_MAX = 1000
+RESPONSES_MAX = 1000
 """The number of cached responses; the oldest are evicted."""
 EVERYTHING = "<global>"
 
 
 class ProviderFailed(Exception):
-    """The message contains nothing of the program's answer."""
+    """The message contains nothing of the program's response."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,40 +130,40 @@ class CredentialProviders:
         return _Account(Origin(uid_of(found), namespace, name, is_account=True), token.text, shown)
 
     async def _ask(self, provider: Provider, repository: str, account: _Account | None, who: tuple[str, ...]) -> Places:
-        answer = await self._run(provider, _request(provider, repository, account))
-        auth = answer.get("auth") or {}
+        response = await self._run(provider, _request(provider, repository, account))
+        auth = response.get("auth") or {}
         found = places(json.dumps(auth), account.origin if account else None, old=True)
         is_shared = provider.token is None or provider.token.cached_per != PER_TOKEN
         if account and is_shared and any(credential.password == account.token for _, credential in found):
             raise ProviderFailed("it returned the service account token as a password, which requires cacheType Token")
         kinds = {"Image": repository, "Registry": _registry(repository), "Global": EVERYTHING}
-        if (what := kinds.get(str(answer.get("cacheKeyType")))) is None:
+        if (what := kinds.get(str(response.get("cacheKeyType")))) is None:
             raise ProviderFailed(f"its cacheKeyType is not one of {', '.join(kinds)}")
-        holds_s = duration_s(str(answer["cacheDuration"])) if answer.get("cacheDuration") else provider.cached_s
+        holds_s = duration_s(str(response["cacheDuration"])) if response.get("cacheDuration") else provider.cached_s
         if holds_s:
             self._keep((provider.name, what, *who), _Kept(self._clock.monotonic() + holds_s, found))
         return found
 
-    def _keep(self, key: tuple[str, ...], answer: _Kept) -> None:
+    def _keep(self, key: tuple[str, ...], response: _Kept) -> None:
         now_s = self._clock.monotonic()
         kept = [(old, known) for old, known in self._kept.items() if known.until_s > now_s and old != key]
-        self._kept = dict([*kept[-ANSWERS_MAX + 1 :], (key, answer)])
+        self._kept = dict([*kept[-RESPONSES_MAX + 1 :], (key, response)])
 
     async def _run(self, provider: Provider, request: Object) -> Mapping[str, Any]:
         began_s = self._clock.monotonic()
         try:
-            answer = await _answer(self._programs / provider.name, provider, request, self._clock)
+            response = await _respond(self._programs / provider.name, provider, request, self._clock)
         except (ProviderFailed, OSError):
             self._metrics.provider_errors.add(provider.name)
             raise
         finally:
             self._metrics.providers.add(self._clock.monotonic() - began_s, provider.name)
-        if answer.get("apiVersion") != provider.version:
-            raise ProviderFailed(f"it responded with {answer.get('apiVersion')!r} instead of {provider.version}")
-        return answer
+        if response.get("apiVersion") != provider.version:
+            raise ProviderFailed(f"it responded with {response.get('apiVersion')!r} instead of {provider.version}")
+        return response
 
 
-async def _answer(program: Path, provider: Provider, request: Object, clock: Clock) -> Mapping[str, Any]:
+async def _respond(program: Path, provider: Provider, request: Object, clock: Clock) -> Mapping[str, Any]:
     process = await asyncio.create_subprocess_exec(
         program,
         *provider.arguments,
@@ -183,12 +183,12 @@ async def _answer(program: Path, provider: Provider, request: Object, clock: Clo
     if process.returncode:
         raise ProviderFailed(f"exit status {process.returncode}: {errors.decode(errors='replace').strip()}")
     try:
-        answer = json.loads(output)
+        response = json.loads(output)
     except ValueError:
-        answer = None
-    if not isinstance(answer, dict) or not isinstance(answer.get("auth") or {}, dict):
+        response = None
+    if not isinstance(response, dict) or not isinstance(response.get("auth") or {}, dict):
         raise ProviderFailed("its output is not a CredentialProviderResponse in JSON")
-    return answer
+    return response
 
 
 def _request(provider: Provider, repository: str, account: _Account | None) -> Object:

@@ -245,16 +245,16 @@ def _process_user(user: pb.LinuxContainerUser) -> ProcessUser:
     return ProcessUser(user.uid, user.gid, tuple(user.supplemental_groups))
 
 
-def runtime_health(answer: pb.StatusResponse) -> RuntimeHealth:
-    problems = {c.type: "" if c.status else c.message or c.reason or "unknown" for c in answer.status.conditions}
+def runtime_health(response: pb.StatusResponse) -> RuntimeHealth:
+    problems = {c.type: "" if c.status else c.message or c.reason or "unknown" for c in response.status.conditions}
     runtime, network = (
         problems.get(name, f"the runtime does not report {name}") for name in ("RuntimeReady", "NetworkReady")
     )
     handlers = {
         handler.name: HandlerFeatures(handler.features.recursive_read_only_mounts, handler.features.user_namespaces)
-        for handler in answer.runtime_handlers
+        for handler in response.runtime_handlers
     }
-    strict_groups = answer.features.supplemental_groups_policy if answer.HasField("features") else None
+    strict_groups = response.features.supplemental_groups_policy if response.HasField("features") else None
     return RuntimeHealth(runtime, network, handlers, strict_groups)
 
 

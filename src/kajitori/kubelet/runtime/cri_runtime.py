@@ -84,11 +84,11 @@ _FAILURES: Mapping[str, type[RuntimeFailure]] = {
 }
 
 
-def _given(method: str, answer: str) -> str:
+def _given(method: str, response: str) -> str:
     """Check that a call has returned the id of what it made, or nobody could find that again."""
-    if not answer:
+    if not response:
         raise RuntimeFailure(f"{method} has returned no id")
-    return answer
+    return response
 
 
 class CriRuntime:
@@ -118,8 +118,8 @@ class CriRuntime:
             self._metrics.runtime.add(time.monotonic() - began_s, _OPERATIONS[name])
 
     async def version(self) -> RuntimeVersion:
-        answer = await self._call("Version", pb.VersionRequest())
-        return RuntimeVersion(answer.runtime_name, answer.runtime_version)
+        response = await self._call("Version", pb.VersionRequest())
+        return RuntimeVersion(response.runtime_name, response.runtime_version)
 
     async def health(self) -> RuntimeHealth:
         return runtime_health(await self._call("Status", pb.StatusRequest()))
@@ -145,10 +145,10 @@ class CriRuntime:
 
     async def _sandbox_network(self, sandbox_id: str) -> pb.PodSandboxNetworkStatus | None:
         try:
-            answer = await self._call("PodSandboxStatus", pb.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id))
+            response = await self._call("PodSandboxStatus", pb.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id))
         except RuntimeNotFound:
             return None
-        return answer.status.network  # type: ignore[no-any-return]
+        return response.status.network  # type: ignore[no-any-return]
 
     async def create_container(self, sandbox_id: str, config: ContainerConfig, sandbox: SandboxConfig) -> str:
         request = pb.CreateContainerRequest(
@@ -171,12 +171,12 @@ class CriRuntime:
         records = []
         for item in (await self._call("ListContainers", request)).containers:
             try:
-                answer = await self._call("ContainerStatus", pb.ContainerStatusRequest(container_id=item.id))
+                response = await self._call("ContainerStatus", pb.ContainerStatusRequest(container_id=item.id))
             except RuntimeNotFound:
                 continue
-            if not answer.status.id or not answer.status.created_at:
+            if not response.status.id or not response.status.created_at:
                 raise RuntimeFailure(f"the status of container {item.id} is empty")
-            records.append(container_record(answer.status, item.pod_sandbox_id))
+            records.append(container_record(response.status, item.pod_sandbox_id))
         return sorted(records, key=lambda record: record.created_s, reverse=True)
 
     async def alive(self) -> Mapping[str, str]:
@@ -191,8 +191,8 @@ class CriRuntime:
     async def exec_sync(self, container_id: str, command: Sequence[str], timeout_s: float) -> ExecResult:
         request = pb.ExecSyncRequest(container_id=container_id, cmd=list(command), timeout=max(0, round(timeout_s)))
         limit_s = timeout_s + EXEC_MARGIN_S if timeout_s > 0 else None
-        answer = await self._call("ExecSync", request, timeout_s=limit_s)
-        return ExecResult(answer.stdout, answer.stderr, answer.exit_code)
+        response = await self._call("ExecSync", request, timeout_s=limit_s)
+        return ExecResult(response.stdout, response.stderr, response.exit_code)
 
     async def exec_url(
         self, container_id: str, command: Sequence[str], *, tty: bool, stdin: bool, stdout: bool, stderr: bool
@@ -223,8 +223,8 @@ class CriRuntime:
         await self._call("UpdateContainerResources", request)
 
     async def usage(self) -> Sequence[ContainerUsage]:
-        answer = await self._call("ListContainerStats", pb.ListContainerStatsRequest())
-        return [container_usage(item) for item in answer.stats]
+        response = await self._call("ListContainerStats", pb.ListContainerStatsRequest())
+        return [container_usage(item) for item in response.stats]
 
     async def image_disk(self) -> ImageDisk:
         found = (await self._call("ImageFsInfo", pb.ImageFsInfoRequest())).image_filesystems
@@ -233,8 +233,8 @@ class CriRuntime:
         return ImageDisk(found[0].fs_id.mountpoint, found[0].used_bytes.value, found[0].inodes_used.value)
 
     async def image(self, name: str) -> ImageRecord | None:
-        answer = await self._call("ImageStatus", pb.ImageStatusRequest(image=pb.ImageSpec(image=name)))
-        return image_record(answer.image) if answer.HasField("image") else None
+        response = await self._call("ImageStatus", pb.ImageStatusRequest(image=pb.ImageSpec(image=name)))
+        return image_record(response.image) if response.HasField("image") else None
 
     async def images(self) -> Sequence[ImageRecord]:
         return [image_record(item) for item in (await self._call("ListImages", pb.ListImagesRequest())).images]

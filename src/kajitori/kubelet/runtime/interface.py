@@ -28,7 +28,7 @@ class RuntimeFailure(Exception):
 
 
 class RuntimeUnavailable(RuntimeFailure):
-    """The runtime's socket does not answer."""
+    """The runtime's socket does not respond."""
 
 
 class RuntimeNotFound(RuntimeFailure):

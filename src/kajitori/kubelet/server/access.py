@@ -18,11 +18,11 @@ from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock
 from kajitori.kit.http_messages import Failure, Request
 from kajitori.serving.renewed_tls import renewed_context
-from kajitori.serving.reviews import AnswerLives, Caller, Reviews, asks_for_certificates, certified
+from kajitori.serving.reviews import Caller, ResponseLives, Reviews, asks_for_certificates, certified
 
 API_SERVER = "kube-apiserver-kubelet-client"
 KNOWN_S, ALLOWED_S, REJECTED_S = 120.0, 300.0, 30.0
-"""How long answers of the API server are cached: the owner of a token, a permission, a rejection (upstream's
+"""How long responses of the API server are cached: the owner of a token, a permission, a rejection (upstream's
 defaults)."""
 
 _VERBS = {"GET": "get", "POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
@@ -58,7 +58,7 @@ def server_context(certificate: Path, key: Path, client_ca: Path) -> ssl.SSLCont
 
 class Access:
     def __init__(self, client: Client, clock: Clock, node_name: str) -> None:
-        lives = AnswerLives(known_s=KNOWN_S, allowed_s=ALLOWED_S, rejected_s=REJECTED_S)
+        lives = ResponseLives(known_s=KNOWN_S, allowed_s=ALLOWED_S, rejected_s=REJECTED_S)
         self._reviews = Reviews(client, clock, lives)
         self._node_name = node_name
 

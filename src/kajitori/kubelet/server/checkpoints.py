@@ -11,7 +11,7 @@ from pathlib import Path
 from kajitori.api.meta import name_of, namespace_of
 from kajitori.api.times import timestamp
 from kajitori.kit.clock import Clock
-from kajitori.kit.http_messages import Answer, Failure, Request
+from kajitori.kit.http_messages import Failure, Request, Response
 from kajitori.kubelet.pods.state import container_named
 from kajitori.kubelet.runtime.interface import ContainerState, RuntimeFailure
 from kajitori.kubelet.server.lookup import Lookup
@@ -26,7 +26,7 @@ class Checkpoints:
         self._lookup = lookup
         self._clock = clock
 
-    async def answer(self, request: Request, rest: list[str]) -> Answer:
+    async def respond(self, request: Request, rest: list[str]) -> Response:
         if len(rest) != 3:
             raise Failure(HTTPStatus.NOT_FOUND, "404: Page Not Found")
         if request.method != "POST":
@@ -49,7 +49,7 @@ class Checkpoints:
         except RuntimeFailure as error:
             message = f"checkpointing of {namespace}/{name}/{container} failed ({error})"
             raise Failure(HTTPStatus.INTERNAL_SERVER_ERROR, message) from None
-        return Answer(json.dumps({"items": [str(archive)]}).encode(), "application/json")
+        return Response(json.dumps({"items": [str(archive)]}).encode(), "application/json")
 
     def _archive(self, subject: str) -> Path:
         folder = self._node.config.root_dir / "checkpoints"

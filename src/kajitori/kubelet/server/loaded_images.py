@@ -23,7 +23,7 @@ class LoadedImages:
         self._clock = clock
         self._given = 0
 
-    async def answer(self, request: Request, writer: asyncio.StreamWriter) -> None:
+    async def respond(self, request: Request, writer: asyncio.StreamWriter) -> None:
         """Raises Failure before the first byte. An archive that breaks off has no last chunk."""
         if request.method != "GET":
             raise Failure(HTTPStatus.METHOD_NOT_ALLOWED, "405: Method Not Allowed")

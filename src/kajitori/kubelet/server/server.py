@@ -12,12 +12,12 @@ from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import (
-    Answer,
     ChunkedBody,
     Failure,
     Request,
+    Response,
     read_request,
-    send_answer,
+    send_response,
 )
 from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.numbers import unsigned
@@ -43,7 +43,7 @@ logger = logging.getLogger(__name__)
 
 _DEBUGGING = ("exec", "attach", "portForward", "containerLogs", "logs", "runningpods", "debug", "configz", "checkpoint")
 
-Plain = Callable[[Request, list[str]], Awaitable[Answer]]
+Plain = Callable[[Request, list[str]], Awaitable[Response]]
 Url = Callable[[Request, list[str]], Awaitable[str]]
 TLS_HANDSHAKE_TIMEOUT_S = 10.0
 
@@ -67,7 +67,7 @@ class NodeServer:
             "runningpods": self._running_pods,
             "configz": self._configz,
             "debug": self._profile,
-            "checkpoint": Checkpoints(node, self._lookup, clock).answer,
+            "checkpoint": Checkpoints(node, self._lookup, clock).respond,
             "statusz": self._said,
             "flagz": self._said,
         }
@@ -116,11 +116,11 @@ class NodeServer:
         with contextlib.closing(writer), contextlib.suppress(OSError):
             try:
                 if request := await within(self._clock, TLS_HANDSHAKE_TIMEOUT_S, read_request(reader)):
-                    answer = await self._health.answer(request.path.rstrip("/"), request.query)
-                    missing = Answer(b"404 page not found", status=HTTPStatus.NOT_FOUND)
-                    await send_answer(writer, answer or missing)
+                    response = await self._health.respond(request.path.rstrip("/"), request.query)
+                    missing = Response(b"404 page not found", status=HTTPStatus.NOT_FOUND)
+                    await send_response(writer, response or missing)
             except BadMessage as error:
-                await send_answer(writer, Answer(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
+                await send_response(writer, Response(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
 
     async def _connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         # The loop refers to tasks only weakly, and the stream drops this one when its connection is lost.
@@ -131,7 +131,7 @@ class NodeServer:
         try:
             await self._serve(reader, writer)
         except BadMessage as error:
-            await send_answer(writer, Answer(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
+            await send_response(writer, Response(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
         except (ConnectionError, ssl.SSLError, asyncio.IncompleteReadError):
             pass
         except Exception:
@@ -149,9 +149,9 @@ class NodeServer:
             await self._access.admit(request, peer.getpeercert() if peer else None)
             await self._route(request, reader, writer)
         except Failure as failure:
-            await send_answer(writer, Answer(failure.message.encode(), status=failure.status))
+            await send_response(writer, Response(failure.message.encode(), status=failure.status))
         except RuntimeFailure as error:
-            await send_answer(writer, Answer(str(error).encode(), status=HTTPStatus.INTERNAL_SERVER_ERROR))
+            await send_response(writer, Response(str(error).encode(), status=HTTPStatus.INTERNAL_SERVER_ERROR))
 
     async def _route(self, request: Request, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         first, *rest = request.path.strip("/").split("/")
@@ -162,14 +162,14 @@ class NodeServer:
         elif first == "logs":
             await self._system_log(request, writer)
         elif first == LOADED_IMAGES:
-            await self._loaded_images.answer(request, writer)
+            await self._loaded_images.respond(request, writer)
         elif first in self._streams:
             if not request.wants_upgrade:
                 raise Failure(HTTPStatus.BAD_REQUEST, "you must specify at least 1 of stdin, stdout, stderr")
             url = await self._streams[first](request, rest)
             await pass_through(request, reader, writer, url)
         elif first in self._plain:
-            await send_answer(writer, await self._plain[first](request, rest))
+            await send_response(writer, await self._plain[first](request, rest))
         else:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
 
@@ -247,8 +247,8 @@ class NodeServer:
         if request.method != "GET":
             raise Failure(HTTPStatus.METHOD_NOT_ALLOWED, "405: Method Not Allowed")
         found = await asyncio.to_thread(open_log, SYSTEM_LOGS, request.path)
-        if isinstance(found, Answer):
-            await send_answer(writer, found)
+        if isinstance(found, Response):
+            await send_response(writer, found)
             return
         with found:
             body = ChunkedBody(writer)
@@ -259,16 +259,16 @@ class NodeServer:
 
     # --- plain answers
 
-    async def _healthz(self, request: Request, rest: list[str]) -> Answer:
-        answer = await self._health.answer(request.path.rstrip("/"), request.query)
-        if answer is None:
+    async def _healthz(self, request: Request, rest: list[str]) -> Response:
+        response = await self._health.respond(request.path.rstrip("/"), request.query)
+        if response is None:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
-        return answer
+        return response
 
-    async def _pods(self, request: Request, rest: list[str]) -> Answer:
+    async def _pods(self, request: Request, rest: list[str]) -> Response:
         return _json({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": list(self._node.pods())})
 
-    async def _running_pods(self, request: Request, rest: list[str]) -> Answer:
+    async def _running_pods(self, request: Request, rest: list[str]) -> Response:
         """The pods that the runtime has, whatever the API server says."""
         alive = set((await self._node.runtime.alive()).values())
         states = [worker.state for uid, worker in self._node.workers.items() if uid in alive]
@@ -276,32 +276,32 @@ class NodeServer:
             {"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": [_running_pod(s) for s in states]}
         )
 
-    async def _stats(self, request: Request, rest: list[str]) -> Answer:
+    async def _stats(self, request: Request, rest: list[str]) -> Response:
         if rest != ["summary"]:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
         await self._lookup.settled()
         return _json(await self._measurements.summary(only_cpu_and_memory=request.flag("only_cpu_and_memory")))
 
-    async def _metrics(self, request: Request, rest: list[str]) -> Answer:
+    async def _metrics(self, request: Request, rest: list[str]) -> Response:
         if rest:
             await self._lookup.settled()
         found = await self._measurements.metrics("/".join(rest), request.header("accept"))
         if found is None:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
-        return Answer(*found)
+        return Response(*found)
 
-    async def _said(self, request: Request, rest: list[str]) -> Answer:
+    async def _said(self, request: Request, rest: list[str]) -> Response:
         """The start time of the agent, and its flags, of which it has none: its settings are at /configz."""
-        if (answer := status_page(self._about, request)) is None:
+        if (response := status_page(self._about, request)) is None:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
-        return answer
+        return response
 
-    async def _profile(self, request: Request, rest: list[str]) -> Answer:
+    async def _profile(self, request: Request, rest: list[str]) -> Response:
         if rest[:1] != ["pprof"]:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
-        return await self._profiles.answer(request.path, request.query)
+        return await self._profiles.respond(request.path, request.query)
 
-    async def _configz(self, request: Request, rest: list[str]) -> Answer:
+    async def _configz(self, request: Request, rest: list[str]) -> Response:
         return _json({"kubeletconfig": configuration(self._node.config)})
 
 
@@ -324,5 +324,5 @@ def forwarded_ports(request: Request) -> list[int]:
     return ports
 
 
-def _json(document: Object) -> Answer:
-    return Answer(json.dumps(document).encode(), "application/json")
+def _json(document: Object) -> Response:
+    return Response(json.dumps(document).encode(), "application/json")

@@ -13,7 +13,7 @@ from pathlib import Path, PurePosixPath
 from typing import BinaryIO
 from urllib.parse import quote, unquote
 
-from kajitori.kit.http_messages import Answer, Failure
+from kajitori.kit.http_messages import Failure, Response
 
 SYSTEM_LOGS = Path("/var/log")
 CHUNK_BYTES = 64 * 1024
@@ -30,7 +30,7 @@ def located(root: Path, request_path: str) -> Path:
     return root.joinpath(*parts)
 
 
-def open_log(root: Path, request_path: str) -> Answer | BinaryIO:
+def open_log(root: Path, request_path: str) -> Response | BinaryIO:
     """A page or a redirection for a directory; otherwise the opened file."""
     path = located(root, request_path)
     try:
@@ -38,8 +38,8 @@ def open_log(root: Path, request_path: str) -> Answer | BinaryIO:
         if stat.S_ISDIR(mode):
             if not request_path.endswith("/"):
                 location = f"{request_path.rsplit('/', 1)[-1]}/"
-                return Answer(b"", status=HTTPStatus.MOVED_PERMANENTLY, headers={"Location": location})
-            return Answer(_listing(path).encode(), "text/html; charset=utf-8")
+                return Response(b"", status=HTTPStatus.MOVED_PERMANENTLY, headers={"Location": location})
+            return Response(_listing(path).encode(), "text/html; charset=utf-8")
         if stat.S_ISREG(mode):
             return path.open("rb")
     except PermissionError:

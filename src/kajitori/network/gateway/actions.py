@@ -61,7 +61,7 @@ def action_of(rule: Object, find: Find, place: Place, prefix: str) -> Action:
     kinds = {each["type"]: each for each in filters}
     if unknown := _unknown_filter(filters):
         said = f"unsupported filter of kind {unknown}"
-        return Action(answer(500, said), ("False", "InvalidKind", said), [f"filter {unknown}"])
+        return Action(respond(500, said), ("False", "InvalidKind", said), [f"filter {unknown}"])
     _change_headers(found.resource, filters)
     if "CORS" in kinds:
         found.resource["typed_per_filter_config"] = {CORS: _cors(kinds["CORS"]["cors"])}
@@ -106,7 +106,7 @@ def _add_scripts(resource: Resource, place: Place) -> None:
         resource["metadata"] = {"filter_metadata": metadata}
 
 
-def answer(status: int, said: str) -> Resource:
+def respond(status: int, said: str) -> Resource:
     return {"direct_response": {"status": status, "body": {"inline_string": f"{status}: {said}\n"}}}
 
 
@@ -130,7 +130,7 @@ def _forward(found: Action, rule: Object, find: Find) -> None:
     shares = [share for share in shares if share["weight"]]
     if not shares or all(share["name"] == NOWHERE for share in shares):
         said = found.problem[2] if found.problem else "the matching rule has no backend"
-        found.resource |= answer(500, said)
+        found.resource |= respond(500, said)
     elif len(shares) == 1 and len(shares[0]) == 2:
         found.resource["route"] = {"cluster": shares[0]["name"]}
     else:

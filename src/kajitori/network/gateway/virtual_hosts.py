@@ -59,8 +59,8 @@ def route_configuration(name: str, sites: Sequence[Site], others: Iterable[Liste
                 hosts[host] = _virtual_host(host, [route for _, route in sorted(routes, key=first_to_last)])
     for other in others:
         if other.host not in hosts:
-            answer = {"match": _EVERYTHING, "direct_response": MISDIRECTED}
-            hosts[other.host] = {"name": other.host or "*", "domains": [other.host or "*"], "routes": [answer]}
+            response = {"match": _EVERYTHING, "direct_response": MISDIRECTED}
+            hosts[other.host] = {"name": other.host or "*", "domains": [other.host or "*"], "routes": [response]}
     used = {
         name for host in hosts.values() for one in host["routes"] for name in one.get("typed_per_filter_config", ())
     }

@@ -58,8 +58,8 @@ class ConnectionTracking:
     least: int = 128 * 1024
     established_s: int = 24 * 60 * 60
     close_wait_s: int = 60 * 60
-    """How long the kernel remembers a connection that only one side has closed. The other side may take long to answer,
-    and by default the kernel forgets the connection after a minute."""
+    """How long the kernel remembers a connection that only one side has closed. The other side may take long to
+    respond, and by default the kernel forgets the connection after a minute."""
     udp_s: int = 0
     udp_stream_s: int = 0
     is_liberal: bool = False

@@ -49,5 +49,5 @@ async def observe_ways(addresses: Collection[str], links: Mapping[str, Link]) ->
 
 async def _ask(addresses: Iterable[str]) -> list[Mapping[str, Any]]:
     questions = "".join(f"route get {address}\n" for address in addresses)
-    answers = await run("ip", "-json", "-batch", "-", stdin=questions)
-    return [route for line in answers.splitlines() if line.strip() for route in json.loads(line)]
+    responses = await run("ip", "-json", "-batch", "-", stdin=questions)
+    return [route for line in responses.splitlines() if line.strip() for route in json.loads(line)]

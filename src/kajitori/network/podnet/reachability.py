@@ -27,7 +27,7 @@ KUBELET_PORT = 10250
 Ask = Callable[[str, int], Awaitable[bool]]
 
 
-async def answers(address: str, port: int) -> bool:
+async def responds(address: str, port: int) -> bool:
     """Whether anything answers there. A rejection is a response, too."""
     try:
         _, writer = await asyncio.open_connection(address, port)
@@ -50,7 +50,7 @@ class Reachability:
         clock: Clock,
         failing: MutableMapping[str, str],
         changed: Callable[[], None],
-        ask: Ask = answers,
+        ask: Ask = responds,
     ) -> None:
         self._name = node_name
         self._network = network
@@ -77,7 +77,7 @@ class Reachability:
         return is_alive and bool(pod_cidr_of(node, self._family)) and not is_here(node, self._name, self._network)
 
     async def _check(self, node: Object) -> str:
-        """Why a node is out of reach; "" when it answers."""
+        """Why a node is out of reach; "" when it responds."""
         machine = machine_of(node, self._network)
         gateway = str(ip_network(pod_cidr_of(node, self._family), strict=False)[1])
         if not machine:

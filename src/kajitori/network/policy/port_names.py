@@ -71,7 +71,7 @@ class PortNames:
         for key in [key for key, due_s in self._due_s.items() if due_s <= now_s]:
             del self._due_s[key]
             found = {use: {look(*port) for port in ports} - {None} for use, ports in self._uses[key].items()}
-            if wrong := [use for use, answers in found.items() if answers == {False}]:
+            if wrong := [use for use, responses in found.items() if responses == {False}]:
                 yield key, _message(wrong)
             if wrong or all(found.values()):
                 del self._uses[key]

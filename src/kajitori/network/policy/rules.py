@@ -64,12 +64,12 @@ class PolicyRules:
 
     def has_port(self, port: NamedPort) -> bool | None:
         """Whether any pod of the cluster has this port; None if there is no pod that could have it."""
-        answer = None
+        response = None
         for pod in self._sets.selections.pods(port.peers):
             if port.number_at(pod):
                 return True
-            answer = False
-        return answer
+            response = False
+        return response
 
     # --- changes
 

@@ -26,12 +26,12 @@ _BUFFER_BYTES = 1 << 16
 
 @dataclass(frozen=True, slots=True)
 class Flow:
-    """A tracked connection: the client's destination, the endpoint that answers, and the kernel's attributes that
+    """A tracked connection: the client's destination, the endpoint that responds, and the kernel's attributes that
     identify it."""
 
     protocol: int
     destination: Destination
-    answerer: Sender
+    responder: Sender
     identity: bytes = b""
 
 
@@ -42,8 +42,8 @@ def is_stale(flow: Flow, wanted: Mapping[Destination, frozenset[Sender]]) -> boo
     senders = wanted.get(flow.destination)
     if senders is None:
         # A node port is used on any local address, but only a redirected flow can be one to a node port.
-        senders = wanted.get(("", flow.destination[1])) if flow.answerer != flow.destination else None
-    return senders is not None and flow.answerer not in senders
+        senders = wanted.get(("", flow.destination[1])) if flow.responder != flow.destination else None
+    return senders is not None and flow.responder not in senders
 
 
 def forget_stale(wanted: Mapping[Destination, frozenset[Sender]], family: IPFamily = IPV4) -> int:
@@ -102,7 +102,7 @@ def parse_flow(body: bytes, family: IPFamily = IPV4) -> Flow | None:
         return Flow(
             protocol=ports[_NUMBER][0],
             destination=(family.unpacked(addresses[_DESTINATIONS[family.number]]), _port(ports[_DESTINATION_PORT])),
-            answerer=(family.unpacked(senders[_SOURCES[family.number]]), _port(sender_ports[_SOURCE_PORT])),
+            responder=(family.unpacked(senders[_SOURCES[family.number]]), _port(sender_ports[_SOURCE_PORT])),
             identity=_nest(_TUPLE_ORIGINAL, original) + _zone(attributes),
         )
     except (KeyError, ValueError):

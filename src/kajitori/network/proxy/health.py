@@ -8,7 +8,7 @@ from http import HTTPStatus
 from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
 from kajitori.kit.clock import Clock
-from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.http_messages import Request, Response
 from kajitori.kit.series import Counter
 from kajitori.network.family import IPV4, IPFamily
 
@@ -50,10 +50,10 @@ class ProxyHealth:
             return False
         return all(taint.get("key") != _LEAVING for taint in (node.get("spec") or {}).get("taints") or ())
 
-    def page(self, counter: Counter, *, of_node: bool) -> Callable[[Request], Awaitable[Answer]]:
+    def page(self, counter: Counter, *, of_node: bool) -> Callable[[Request], Awaitable[Response]]:
         """`of_node` is true for /healthz, which also considers the node, and false for /livez."""
 
-        async def answer(_: Request) -> Answer:
+        async def respond(_: Request) -> Response:
             healthy = self.is_healthy and (not of_node or self.node_is_eligible)
             now_s = self._clock.now()
             updated = timestamp(now_s if healthy else max(self._updated_at_s.values()))
@@ -67,6 +67,6 @@ class ProxyHealth:
             }
             status = HTTPStatus.OK if healthy else HTTPStatus.SERVICE_UNAVAILABLE
             counter.add(str(status.value))
-            return Answer(json.dumps(document, separators=(",", ":")).encode(), "application/json", status, _HEADERS)
+            return Response(json.dumps(document, separators=(",", ":")).encode(), "application/json", status, _HEADERS)
 
-        return answer
+        return respond

@@ -9,7 +9,7 @@ from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Metrics
 from kajitori.kit.health import Health
-from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.http_messages import Request, Response
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.proxy.health import ProxyHealth
 from kajitori.network.proxy.services import Checked
@@ -17,7 +17,7 @@ from kajitori.serving.port import StatusPort
 
 
 class _CheckPort(StatusPort):
-    """Gives the same answer on every path."""
+    """Gives the same response on every path."""
 
     def __init__(self, clock: Clock, service: ObjectKey, health: ProxyHealth) -> None:
         super().__init__(clock, Health(), Metrics())
@@ -29,7 +29,7 @@ class _CheckPort(StatusPort):
         """Listen on each of these addresses, until cancelled."""
         await asyncio.gather(*(self.run(address, port) for address in addresses))
 
-    async def answer(self, request: Request) -> Answer:
+    async def respond(self, request: Request) -> Response:
         is_healthy = self._proxy.is_healthy
         document = {
             "service": {"namespace": self._service.namespace, "name": self._service.name},
@@ -41,7 +41,7 @@ class _CheckPort(StatusPort):
             "X-Content-Type-Options": "nosniff",
             "X-Load-Balancing-Endpoint-Weight": str(self.local_endpoints),
         }
-        return Answer(json.dumps(document, indent=4).encode(), "application/json", status, headers)
+        return Response(json.dumps(document, indent=4).encode(), "application/json", status, headers)
 
 
 class HealthChecks:

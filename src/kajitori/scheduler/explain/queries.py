@@ -1,10 +1,10 @@
-"""Answers the queries of `kajitori why`; `kajitori.api.kinds.scheduler_queries` describes the protocol."""
+"""RowCache the queries of `kajitori why`; `kajitori.api.kinds.scheduler_queries` describes the protocol."""
 
 import logging
 import math
 
 from kajitori.api.errors import Forbidden, NotFound, StatusError
-from kajitori.api.kinds.scheduler_queries import ANSWER, QUERY
+from kajitori.api.kinds.scheduler_queries import QUERY, RESPONSE
 from kajitori.api.meta import Object, name_of
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
@@ -38,7 +38,7 @@ class Queries:
         if wait_s := math.ceil(budget.wait_s(user, began_s)):
             error = f"recent queries have used up their share of the scheduler's time: try again in {wait_s} s"
             return {"error": error, "retryAfterSeconds": wait_s}
-        found = answer(question, self._core)
+        found = respond(question, self._core)
         budget.charge(user, began_s, clock.monotonic() - began_s)
         return found
 
@@ -51,7 +51,7 @@ async def serve_queries(client: Client, core: SchedulingCore) -> None:
             async for event in client.watch(QUERY, resource_version="", label_selector=",".join(core.profiles)):
                 failures = 0
                 status = queries.respond(event.object["spec"])
-                await client.create(ANSWER, {"metadata": {}, "query": name_of(event.object), "status": status})
+                await client.create(RESPONSE, {"metadata": {}, "query": name_of(event.object), "status": status})
         except (NotFound, Forbidden):
             await core.clock.sleep(_UNSUPPORTED_RETRY_S)
         except (StatusError, Disconnected) as error:
@@ -60,7 +60,7 @@ async def serve_queries(client: Client, core: SchedulingCore) -> None:
         await core.clock.sleep(_RECONNECT.delay_s(failures))
 
 
-def answer(question: Object, core: SchedulingCore) -> Object:
+def respond(question: Object, core: SchedulingCore) -> Object:
     """Changes nothing in the scheduler. The names of victims are left out unless the user may list all pods."""
     try:
         if "workloads" in question:

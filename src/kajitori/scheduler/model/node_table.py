@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from kajitori.api.meta import Object, ObjectKey, labels_of, name_of
 from kajitori.api.objects.pods import HostPort, amounts
 from kajitori.scheduler.model.pod_view import PodView
-from kajitori.scheduler.model.row_cache import Answer, Answers, ChangeLog, Rows
+from kajitori.scheduler.model.row_cache import ChangeLog, Response, RowCache, Rows
 from kajitori.scheduler.model.spec_view import SMALL_CONTAINER
 
 Mask = NDArray[np.bool_]
@@ -85,7 +85,7 @@ class NodeTable:
         self._pod_watchers: list[Callable[[int, PodView, int], None]] = []
         self._node_watchers: list[Callable[[int], None]] = []
         self._alive_count = 0
-        self._answers = Answers()
+        self._responses = RowCache()
         self._node_log, self._log = ChangeLog(), ChangeLog()
         for resource in BASIC_RESOURCES:
             self._resource(resource)
@@ -137,18 +137,18 @@ class NodeTable:
         self.allocatable[resource], self.requested[resource] = read_only(allocatable), read_only(requested)
 
     def remember(
-        self, key: Hashable, compute: Callable[[Rows], Answer], at: Callable[[int], Any] | None = None
-    ) -> Answer:
-        """The answer of `compute(rows)`, computed again only for rows whose node or pods changed since the last time.
+        self, key: Hashable, compute: Callable[[Rows], Response], at: Callable[[int], Any] | None = None
+    ) -> Response:
+        """The response of `compute(rows)`, computed again only for rows whose node or pods changed since the last time.
 
         `at(row)`, if given, computes the same for one row in plain numbers.
         """
-        answer: Answer = self._answers.by_row(key, self._log, self.rows, compute, at)
-        return answer
+        response: Response = self._responses.by_row(key, self._log, self.rows, compute, at)
+        return response
 
     def while_nodes_stay(self, key: Hashable, compute: Callable[[], Any]) -> Any:
-        """The answer of `compute()`, computed again only when a node (not its pods) changed since the last time."""
-        return self._answers.whole(key, self._node_log, compute)
+        """The response of `compute()`, computed again only when a node (not its pods) changed since the last time."""
+        return self._responses.whole(key, self._node_log, compute)
 
     @property
     def nodes_revision(self) -> int:
@@ -174,7 +174,7 @@ class NodeTable:
         return column
 
     def rows_where(self, test: Callable[[dict[str, str]], bool]) -> Mask:
-        """The nodes whose labels pass an arbitrary test, for operators that ids cannot answer."""
+        """The nodes whose labels pass an arbitrary test, for operators that ids cannot respond."""
         mask: Mask = np.zeros(self.rows, bool)
         for row in self._row_of.values():
             mask[row] = self.alive[row] and test(self.labels[row])

@@ -1,4 +1,4 @@
-"""Rows of the node table that changed since an answer was computed, so that only they are computed again."""
+"""Rows of the node table that changed since a result was computed, so that only they are computed again."""
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
@@ -11,11 +11,11 @@ from kajitori.kit.cache import BoundedCache
 
 Rows = slice | NDArray[np.intp]
 ALL = slice(None)
-Answer = NDArray[Any]
+Response = NDArray[Any]
 LOG_MAX = 4096
 """Changed rows remembered; a reader that is further behind computes everything again."""
-ANSWERS_MAX = 256
-"""Answers kept (5,000 nodes: 5 to 40 kB each); the one asked for longest ago is dropped."""
+RESPONSES_MAX = 256
+"""RowCache kept (5,000 nodes: 5 to 40 kB each); the one asked for longest ago is dropped."""
 _SINGLY_MAX = 4
 """Up to this many changed rows, plain numbers are faster than arrays."""
 
@@ -43,47 +43,47 @@ class ChangeLog:
 
 @dataclass(slots=True)
 class _Remembered:
-    answer: Any
+    result: Any
     revision: int
 
 
-class Answers:
-    """Answers by the question's key. An array handed out may change in place later: use it at once, never keep it."""
+class RowCache:
+    """RowCache by the question's key. An array handed out may change in place later: use it at once, never keep it."""
 
     def __init__(self) -> None:
-        self._known: BoundedCache[Hashable, _Remembered] = BoundedCache(ANSWERS_MAX)
+        self._known: BoundedCache[Hashable, _Remembered] = BoundedCache(RESPONSES_MAX)
 
     def by_row(
         self,
         key: Hashable,
         log: ChangeLog,
         rows: int,
-        compute: Callable[[Rows], Answer],
+        compute: Callable[[Rows], Response],
         at: Callable[[int], Any] | None = None,
     ) -> Any:
-        """The answer for every row, computed again only for changed rows.
+        """The result for every row, computed again only for changed rows.
 
-        `compute(rows)` answers for some rows; a row's answer may depend on nothing but that row. `at(row)` does the
+        `compute(rows)` answers for some rows; a row's result may depend on nothing but that row. `at(row)` does the
         same for a single row, as after placing one pod: plain numbers take a tenth of the time that short arrays take.
         """
         known = self._known.use(key)
-        changed = None if known is None or len(known.answer) != rows else log.since(known.revision)
+        changed = None if known is None or len(known.result) != rows else log.since(known.revision)
         if known is None or changed is None or len(changed) > rows // 4:
             known = self._known[key] = _Remembered(compute(ALL), log.revision)
         elif changed:
             distinct = set(changed)
             if at is not None and len(distinct) <= _SINGLY_MAX:
                 for row in distinct:
-                    known.answer[row] = at(row)
+                    known.result[row] = at(row)
             else:
                 some: Rows = slice(changed[0], changed[0] + 1) if len(distinct) == 1 else np.array(changed)
-                known.answer[some] = compute(some)
+                known.result[some] = compute(some)
             known.revision = log.revision
-        return known.answer
+        return known.result
 
     def whole(self, key: Hashable, log: ChangeLog, compute: Callable[[], Any]) -> Any:
-        """One answer for the whole table, computed again after any change."""
+        """One result for the whole table, computed again after any change."""
         known = self._known.use(key)
         if known is None or known.revision != log.revision:
             known = self._known[key] = _Remembered(compute(), log.revision)
-        return known.answer
+        return known.result

@@ -68,10 +68,12 @@ class QueueHints:
 
     def alike(self, pod: PodView, rejected_by: tuple[Filter, ...]) -> Hashable | None:
         """A key shared by pods that the same events help; None for a pod that must be checked by itself."""
-        answers = [(id(plugin), self._likeness(pod, plugin)) for plugin in rejected_by]
+        responses = [(id(plugin), self._likeness(pod, plugin)) for plugin in rejected_by]
         # A pod rejected by something other than filters, such as a Reserve plugin, need not be like the others.
-        alone = not answers or pod.uid in self._cluster.nominated or any(answer is None for _, answer in answers)
-        return None if alone else tuple(answers)
+        alone = (
+            not responses or pod.uid in self._cluster.nominated or any(response is None for _, response in responses)
+        )
+        return None if alone else tuple(responses)
 
     def _likeness(self, pod: PodView, plugin: Filter) -> Hashable | None:
         with errors_logged(plugin, pod):

@@ -1,4 +1,4 @@
-"""The first answer of a server that nobody trusts yet."""
+"""The first response of a server that nobody trusts yet."""
 
 import asyncio
 import base64
@@ -37,8 +37,10 @@ def cluster_info(ca: bytes) -> bytes:
 
 
 @asynccontextmanager
-async def answering(folder: Path, body: bytes, *, behind_s: float = 0.0, signer: pki.Pair = OURS) -> AsyncIterator[str]:
-    """A TLS server that gives everybody this answer; its address."""
+async def responding(
+    folder: Path, body: bytes, *, behind_s: float = 0.0, signer: pki.Pair = OURS
+) -> AsyncIterator[str]:
+    """A TLS server that gives everybody this response; its address."""
     pair = pki.issue_serving(signer, "server", ("127.0.0.1",), NOW_S)
     (folder / "pair.pem").write_bytes(pair.certificate + pair.key)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -60,7 +62,7 @@ async def answering(folder: Path, body: bytes, *, behind_s: float = 0.0, signer:
 
 def contact(folder: Path, body: bytes, wanted: str, *, behind_s: float = 0.0) -> bytes:
     async def main() -> bytes:
-        async with answering(folder, body, behind_s=behind_s) as address:
+        async with responding(folder, body, behind_s=behind_s) as address:
             return await trusted_ca(address, wanted, Fixed())
 
     return asyncio.run(main())
@@ -81,7 +83,7 @@ def test_response_with_an_injected_ca_is_rejected(tmp_path: Path) -> None:
     body = cluster_info(OURS.certificate + OTHER.certificate)
 
     async def main() -> None:
-        async with answering(tmp_path, body, signer=OTHER) as address:
+        async with responding(tmp_path, body, signer=OTHER) as address:
             await trusted_ca(address, key_hashes(OURS.certificate)[0], Fixed())
 
     with pytest.raises(CommandError, match="another host may be impersonating it"):

@@ -146,8 +146,8 @@ def test_join_on_the_first_machine_does_not_suggest_removing_its_cluster(tmp_pat
     write_record(layout, ClusterRecord())
     prepare(layout, ClusterRecord(), 1_800_000_000.0)
     own = key_hashes((layout.pki / "ca.crt").read_bytes())[0]
-    for ca, answer in ((own, "on the new machine"), ("sha256:00", "already contains a cluster")):
-        with pytest.raises(CommandError, match=answer):
+    for ca, response in ((own, "on the new machine"), ("sha256:00", "already contains a cluster")):
+        with pytest.raises(CommandError, match=response):
             join(JoinOptions(data_dir=tmp_path, server=SERVER, token="abcdef.0123456789abcdef", ca=ca))
 
 

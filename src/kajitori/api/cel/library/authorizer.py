@@ -38,7 +38,7 @@ class Query:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Response:
     allowed: bool
     reason: str = ""
     error: str = ""
@@ -50,16 +50,16 @@ class AuthorizationPending(Exception):
         self.query = query
 
 
-Answers = dict[Query, Answer]
+Responses = dict[Query, Response]
 
 
 class _Step(Opaque):
     """A check that is still being built."""
 
-    __slots__ = ("answers", "query")
+    __slots__ = ("query", "responses")
 
-    def __init__(self, answers: Answers, query: Query) -> None:
-        self.answers = answers
+    def __init__(self, responses: Responses, query: Query) -> None:
+        self.responses = responses
         self.query = query
 
     def __eq__(self, other: object) -> bool:
@@ -70,17 +70,17 @@ class _Step(Opaque):
 
 
 class Authorizer(_Step):
-    """The variable `authorizer`. `answers` holds the checks answered so far."""
+    """The variable `authorizer`. `responses` holds the checks answered so far."""
 
     __slots__ = ()
     cel_type = opaque("kubernetes.authorization.Authorizer")
 
-    def __init__(self, answers: Answers, query: Query | None = None) -> None:
-        super().__init__(answers, query or Query())
+    def __init__(self, responses: Responses, query: Query | None = None) -> None:
+        super().__init__(responses, query or Query())
 
     def resource(self, query: Query) -> "ResourceCheck":
         """The variable `authorizer.requestResource`."""
-        return ResourceCheck(self.answers, query)
+        return ResourceCheck(self.responses, query)
 
 
 class PathCheck(_Step):
@@ -99,44 +99,44 @@ class ResourceCheck(_Step):
 
 
 class Decision(Opaque):
-    __slots__ = ("answer",)
+    __slots__ = ("response",)
     cel_type = opaque("kubernetes.authorization.Decision")
 
-    def __init__(self, answer: Answer) -> None:
-        self.answer = answer
+    def __init__(self, response: Response) -> None:
+        self.response = response
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Decision) and self.answer == other.answer
+        return isinstance(other, Decision) and self.response == other.response
 
     def __hash__(self) -> int:
-        return hash(self.answer)
+        return hash(self.response)
 
 
 T = TypeVar("T")
 
 
-async def decided(evaluate: Callable[[], T], answers: Answers, ask: Callable[[Query], Awaitable[Answer]]) -> T:
+async def decided(evaluate: Callable[[], T], responses: Responses, ask: Callable[[Query], Awaitable[Response]]) -> T:
     """Evaluates until every authorization check has its response, and returns the result."""
     for _ in range(_ASKED_MAX):
         try:
             return evaluate()
         except AuthorizationPending as waiting:
-            answers[waiting.query] = await ask(waiting.query)
+            responses[waiting.query] = await ask(waiting.query)
     raise EvaluationError("too many authorization checks")
 
 
 def _check(step: _Step, verb: str) -> Decision:
     query = replace(step.query, verb=verb)
-    answer = step.answers.get(query)
-    if answer is None:
+    response = step.responses.get(query)
+    if response is None:
         raise AuthorizationPending(query)
-    return Decision(answer)
+    return Decision(response)
 
 
 def _path(step: Authorizer, path: str) -> PathCheck:
     if not path:
         raise EvaluationError("path must not be empty")
-    return PathCheck(step.answers, replace(step.query, path=path))
+    return PathCheck(step.responses, replace(step.query, path=path))
 
 
 def _service_account(step: Authorizer, namespace: str, name: str) -> Authorizer:
@@ -144,19 +144,19 @@ def _service_account(step: Authorizer, namespace: str, name: str) -> Authorizer:
         raise EvaluationError("Invalid service account name")
     if label_errors(namespace):
         raise EvaluationError("Invalid service account namespace")
-    return Authorizer(step.answers, replace(step.query, service_account=(namespace, name)))
+    return Authorizer(step.responses, replace(step.query, service_account=(namespace, name)))
 
 
 def _resource(step: GroupCheck, resource: str) -> ResourceCheck:
     if not resource:
         raise EvaluationError("resource must not be empty")
-    return ResourceCheck(step.answers, replace(step.query, resource=resource))
+    return ResourceCheck(step.responses, replace(step.query, resource=resource))
 
 
 def _with(part: str) -> Callable[[ResourceCheck, str], ResourceCheck]:
     def add(step: ResourceCheck, value: str) -> ResourceCheck:
         parts: dict[str, Any] = {part: value}
-        return ResourceCheck(step.answers, replace(step.query, **parts))
+        return ResourceCheck(step.responses, replace(step.query, **parts))
 
     return add
 
@@ -167,7 +167,7 @@ AUTHORIZATION: tuple[Overload, ...] = (
     member(
         "group",
         f"{_KINDS}Authorizer, string -> {_KINDS}GroupCheck",
-        lambda step, group: GroupCheck(step.answers, replace(step.query, group=group)),
+        lambda step, group: GroupCheck(step.responses, replace(step.query, group=group)),
     ),
     member("serviceAccount", f"{_KINDS}Authorizer, string, string -> {_KINDS}Authorizer", _service_account),
     member("resource", f"{_KINDS}GroupCheck, string -> {_KINDS}ResourceCheck", _resource),
@@ -183,9 +183,9 @@ AUTHORIZATION: tuple[Overload, ...] = (
     ),
     member("check", f"{_KINDS}PathCheck, string -> {_KINDS}Decision", _check),
     member("check", f"{_KINDS}ResourceCheck, string -> {_KINDS}Decision", _check),
-    member("errored", f"{_KINDS}Decision -> bool", lambda decision: bool(decision.answer.error)),
-    member("error", f"{_KINDS}Decision -> string", lambda decision: decision.answer.error),
-    member("allowed", f"{_KINDS}Decision -> bool", lambda decision: decision.answer.allowed),
-    member("reason", f"{_KINDS}Decision -> string", lambda decision: decision.answer.reason),
+    member("errored", f"{_KINDS}Decision -> bool", lambda decision: bool(decision.response.error)),
+    member("error", f"{_KINDS}Decision -> string", lambda decision: decision.response.error),
+    member("allowed", f"{_KINDS}Decision -> bool", lambda decision: decision.response.allowed),
+    member("reason", f"{_KINDS}Decision -> string", lambda decision: decision.response.reason),
 )
 AUTHORIZER, RESOURCE_CHECK = Authorizer.cel_type, ResourceCheck.cel_type

@@ -34,15 +34,15 @@ def https_fetch(ca: bytes, clock: Clock) -> Fetch:
             access = ClusterAccess(server=server, certificate_authority=ca)
             transport = Transport(access, clock, "kajitori-apiserver", TransportSettings(timeout_s=10.0))
             target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
-            answer = await transport.request("GET", target, b"", {})
+            response = await transport.request("GET", target, b"", {})
         except (Disconnected, ValueError, OSError) as error:
             raise RemoteError(f"{url}: {error}") from error
         finally:
             if transport is not None:
                 await transport.close()
-        if answer.status != 200:
-            raise RemoteError(f"{url} responded with {answer.status}")
-        return answer.body
+        if response.status != 200:
+            raise RemoteError(f"{url} responded with {response.status}")
+        return response.body
 
     return fetch
 

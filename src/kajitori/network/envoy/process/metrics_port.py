@@ -5,7 +5,7 @@ from http import HTTPStatus
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import TEXT, Metrics
 from kajitori.kit.health import Health
-from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.http_messages import Request, Response
 from kajitori.network.envoy.process.admin import Admin
 from kajitori.network.errors import NetworkError
 from kajitori.serving.port import StatusPort
@@ -20,10 +20,10 @@ class EnvoyMetrics(StatusPort):
         super().__init__(clock, Health(), Metrics())
         self._admin = admin
 
-    async def answer(self, request: Request) -> Answer:
+    async def respond(self, request: Request) -> Response:
         if request.path != "/metrics":
-            return await super().answer(request)
+            return await super().respond(request)
         try:
-            return Answer((await self._admin.metrics()).encode(), TEXT)
+            return Response((await self._admin.metrics()).encode(), TEXT)
         except (OSError, NetworkError) as error:
-            return Answer(f"Envoy does not respond: {error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
+            return Response(f"Envoy does not respond: {error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)

@@ -156,7 +156,7 @@ class _HostCompiler:
     def _routes(self, rule: Rule) -> list[Resource]:
         settings, match = rule.settings, match_of(rule)
         if settings.closed:
-            return [_answer(match, 503, "503: this Ingress is closed; its events have the reason\n")]
+            return [_respond(match, 503, "503: this Ingress is closed; its events have the reason\n")]
         found = [
             {"match": _with(match, *headers), **Location(rule, origins).respond({"status": 204})}
             for headers, origins in (cors.preflights(settings.cors) if settings.cors else ())
@@ -169,7 +169,7 @@ class _HostCompiler:
             found.append({"match": _with(match, PLAIN_HTTP), **Location(rule).redirect(308, **wanted)})
         target = rule.target
         if isinstance(target, str):
-            return [*found, _answer(match, 503, f"503: {target}\n")]
+            return [*found, _respond(match, 503, f"503: {target}\n")]
         if settings.body_bytes_max:
             too_long = {"start": settings.body_bytes_max + 1, "end": _INT64_MAX}
             condition = {"name": "content-length", "range_match": too_long}
@@ -187,7 +187,7 @@ class _HostCompiler:
         return settings.force_https_redirect or (settings.https_redirect and (self.has_certificate or rule.has_tls))
 
 
-def _answer(match: Resource, status: int, body: str) -> Resource:
+def _respond(match: Resource, status: int, body: str) -> Resource:
     return {"match": match, "direct_response": direct(status, body)}
 
 
@@ -238,8 +238,8 @@ def direct(status: int, body: str) -> Resource:
     return {"status": status, "body": {"inline_string": body}}
 
 
-_NO_RULE = _answer(EVERYTHING, 404, NOT_FOUND)
-NO_HIDDEN_SLASH = _answer(
+_NO_RULE = _respond(EVERYTHING, 404, NOT_FOUND)
+NO_HIDDEN_SLASH = _respond(
     {"safe_regex": {"regex": ".*%2[fF].*"}},
     400,
     "400: %2F is not accepted in the paths of this host, because their access controls differ\n",

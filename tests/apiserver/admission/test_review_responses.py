@@ -5,15 +5,15 @@ import base64
 import orjson
 import pytest
 
-from kajitori.apiserver.admission.review_answers import Unreadable, read_review
-from kajitori.apiserver.admission.webhook_review import BadAnswer, patch_of, read_answer
+from kajitori.apiserver.admission.review_responses import Unreadable, read_review
+from kajitori.apiserver.admission.webhook_review import BadResponse, patch_of, read_response
 
 REVIEW = {"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1"}
 PARSE = "couldn't get version/kind; json parse error: "
 GO = "json: cannot unmarshal {} into Go struct field {} of type {}"
 
 
-def answered(**response: object) -> bytes:
+def responded(**response: object) -> bytes:
     return orjson.dumps({**REVIEW, "response": {"uid": "u", "allowed": True, **response}})
 
 
@@ -23,23 +23,23 @@ def answered(**response: object) -> bytes:
         (b'{"kind":', PARSE + "unexpected end of JSON input"),
         (b"{} x", PARSE + "invalid character 'x' after top-level value"),
         (b"- a", PARSE + "json: cannot unmarshal array into Go value of type struct "),
-        (answered(allowed="true"), GO.format("string", "AdmissionResponse.response.allowed", "bool")),
-        (answered(allowed=1), GO.format("number", "AdmissionResponse.response.allowed", "bool")),
-        (answered(warnings="one"), GO.format("string", "AdmissionResponse.response.warnings", "[]string")),
-        (answered(warnings=[1]), GO.format("number", "AdmissionResponse.response.warnings", "string")),
+        (responded(allowed="true"), GO.format("string", "AdmissionResponse.response.allowed", "bool")),
+        (responded(allowed=1), GO.format("number", "AdmissionResponse.response.allowed", "bool")),
+        (responded(warnings="one"), GO.format("string", "AdmissionResponse.response.warnings", "[]string")),
+        (responded(warnings=[1]), GO.format("number", "AdmissionResponse.response.warnings", "string")),
         (
-            answered(auditAnnotations={"k": 1}),
+            responded(auditAnnotations={"k": 1}),
             GO.format("number", "AdmissionResponse.response.auditAnnotations", "str"),
         ),
-        (answered(status="no"), GO.format("string", "AdmissionResponse.response.status", "v1.Status")),
-        (answered(status={"code": "403"}), GO.format("string", "Status.response.status.code", "int32")),
-        (answered(status={"details": "x"}), GO.format("string", "Status.response.status.details", "v1.StatusDetails")),
+        (responded(status="no"), GO.format("string", "AdmissionResponse.response.status", "v1.Status")),
+        (responded(status={"code": "403"}), GO.format("string", "Status.response.status.code", "int32")),
+        (responded(status={"details": "x"}), GO.format("string", "Status.response.status.details", "v1.StatusDetails")),
         (
-            answered(status={"details": {"causes": [{"field": 1}]}}),
+            responded(status={"details": {"causes": [{"field": 1}]}}),
             GO.format("number", "StatusCause.response.status.details.causes.field", "string"),
         ),
-        (answered(patch=[{}]), GO.format("object", "AdmissionResponse.response.patch", "uint8")),
-        (answered(patch="YQ!="), "illegal base64 data at input byte 2"),
+        (responded(patch=[{}]), GO.format("object", "AdmissionResponse.response.patch", "uint8")),
+        (responded(patch="YQ!="), "illegal base64 data at input byte 2"),
         (orjson.dumps({**REVIEW, "response": "x"}), GO.format("string", "AdmissionReview.response", "v1.Admission")),
         (
             orjson.dumps({**REVIEW, "kind": "Foo"}),
@@ -60,13 +60,13 @@ def test_undecodable_review_has_the_decoders_message(body: bytes, why: str) -> N
 
 def test_review_may_be_yaml_and_have_unknown_fields() -> None:
     body = b"kind: AdmissionReview\napiVersion: admission.k8s.io/v1\nmore: 1\nresponse: {uid: u, allowed: true}\n"
-    assert read_answer(body, "u", "v1", mutating=False)["allowed"]
+    assert read_response(body, "u", "v1", mutating=False)["allowed"]
 
 
 def test_missing_kind_is_reported_as_empty_for_v1_reviews() -> None:
-    with pytest.raises(BadAnswer, match=r"got /, Kind=$"):
-        read_answer(b'{"response":{"uid":"u"}}', "u", "v1", mutating=False)
-    assert read_answer(b'{"response":{"allowed":true}}', "u", "v1beta1", mutating=False) == {"allowed": True}
+    with pytest.raises(BadResponse, match=r"got /, Kind=$"):
+        read_response(b'{"response":{"uid":"u"}}', "u", "v1", mutating=False)
+    assert read_response(b'{"response":{"allowed":true}}', "u", "v1beta1", mutating=False) == {"allowed": True}
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ def test_missing_kind_is_reported_as_empty_for_v1_reviews() -> None:
 )
 def test_invalid_patch_in_a_review(patch: bytes, why: str) -> None:
     response = {"patch": base64.b64encode(patch).decode(), "patchType": "JSONPatch"}
-    with pytest.raises(BadAnswer) as caught:
+    with pytest.raises(BadResponse) as caught:
         patch_of(response, "v1")
     assert str(caught.value) == f"received undecodable patch in webhook response: {why}"
     assert patch_of({"patch": base64.b64encode(b"null").decode(), "patchType": "JSONPatch"}, "v1") == []
