@@ -161,7 +161,7 @@ def test_a_killed_part_comes_back_while_traffic_flows(notes: Cluster, part: str)
     objects = everything(notes)
     with Load(notes) as load:
         eventually(lambda: sum(load.responses.values()) > 50, "load", 30)
-        pid = containerd_pid(notes) if part == "containerd" else notes.part_pid(part)
+        pid = containerd_pid(notes) if part == "containerd" else notes.component_pid(part)
         os.kill(pid, signal.SIGKILL)
         eventually(lambda: notes.status()["healthy"], "a healthy cluster", 60)
         notes.kubectl("scale", "-n", "notes", "deployment/web", "--replicas=4")

@@ -53,7 +53,7 @@ def backends(space: Space) -> list[bool]:
 
 @contextmanager
 def agent_stopped(cluster: Cluster, node: str) -> Iterator[None]:
-    agent = cluster.part_pid(node)
+    agent = cluster.component_pid(node)
     os.kill(agent, signal.SIGSTOP)
     try:
         yield
@@ -93,7 +93,7 @@ def test_unresponsive_nodes_become_not_ready_and_recover(three: Cluster) -> None
         space.kubectl("rollout", "status", "deployment/web", TIMEOUT)
         assert {p["spec"]["nodeName"] for p in space.all("pods")} == NODES
 
-        agents = [three.part_pid(node) for node in ("node-2", "node-3")]
+        agents = [three.component_pid(node) for node in ("node-2", "node-3")]
         with agent_stopped(three, "node-2"), network_lost("kajitori-n3"):
             eventually(lambda: nodes_ready() == ["True", "Unknown", "Unknown"], "two nodes given up", 60)
             for node in ("node-2", "node-3"):
@@ -101,7 +101,7 @@ def test_unresponsive_nodes_become_not_ready_and_recover(three: Cluster) -> None
             eventually(lambda: backends(space).count(True) == 6, "six backends on the node that is left", 30)
         eventually(lambda: nodes_ready() == ["True"] * 3, "both taken back", 60)
         eventually(lambda: not taints("node-2") | taints("node-3"), "their taints gone", 10)
-        assert [three.part_pid(node) for node in ("node-2", "node-3")] == agents
+        assert [three.component_pid(node) for node in ("node-2", "node-3")] == agents
         space.kubectl("scale", "deployment/web", "--replicas=12")
         space.kubectl("rollout", "status", "deployment/web", TIMEOUT)
         assert {p["spec"]["nodeName"] for p in space.all("pods")} == NODES

@@ -125,9 +125,11 @@ def test_in_the_foreground_a_signal_stops_everything(plane: ControlPlane) -> Non
 
 def test_the_supervisor_ends_its_parts_and_they_are_replaced_when_killed(plane: ControlPlane) -> None:
     plane.start()
-    first = plane.part_pid("controllers")
+    first = plane.component_pid("controllers")
     os.kill(first, signal.SIGKILL)
-    eventually(lambda: plane.status()["healthy"] and plane.part_pid("controllers") != first, "controllers again", 20)
+    eventually(
+        lambda: plane.status()["healthy"] and plane.component_pid("controllers") != first, "controllers again", 20
+    )
     parts = [part["pid"] for part in plane.status()["parts"]]
     supervisor = plane.supervisor
     os.kill(supervisor, signal.SIGTERM)

@@ -14,7 +14,7 @@ from kajitori.host.processes import NOTIFY, read_state
 from tools.harness.cluster import eventually
 
 LOADED = "import sys, kajitori.supervisor.program; print(*{name.partition('.')[0] for name in sys.modules})"
-WITH_SMALL_PARTS = """
+WITH_SMALL_COMPONENTS = """
 import sys
 from kajitori.supervisor import program, supervise
 ready = "import os, signal; os.write(int(os.environ['KAJITORI_NOTIFY_FD']), b'ready\\\\n'); signal.pause()"
@@ -22,7 +22,7 @@ supervise.command_of = lambda part, layout: [sys.executable, "-c", ready]
 program.main()
 """
 
-WITH_SLOW_PARTS = """
+WITH_SLOW_COMPONENTS = """
 import functools, sys
 from kajitori.supervisor import program, supervise
 supervise.command_of = lambda part, layout: [sys.executable, "-c", "import signal; signal.pause()"]
@@ -91,7 +91,7 @@ def test_supervisor_reports_readiness_and_exits_with_its_components(tmp_path: Pa
     layout.logs.mkdir()
     write_record(layout, ClusterRecord(nodes=0))
     reader, writer = os.pipe()
-    command = [sys.executable, "-c", WITH_SMALL_PARTS, str(tmp_path), "--wait"]
+    command = [sys.executable, "-c", WITH_SMALL_COMPONENTS, str(tmp_path), "--wait"]
     with subprocess.Popen(command, pass_fds=(writer,), env=os.environ | {NOTIFY: str(writer)}) as program:
         os.close(writer)
         with os.fdopen(reader) as reports:
@@ -108,7 +108,7 @@ def test_a_slow_first_start_is_reported_and_continues(tmp_path: Path) -> None:
     layout.logs.mkdir()
     write_record(layout, ClusterRecord(nodes=0))
     reader, writer = os.pipe()
-    command = [sys.executable, "-c", WITH_SLOW_PARTS, str(tmp_path)]
+    command = [sys.executable, "-c", WITH_SLOW_COMPONENTS, str(tmp_path)]
     with subprocess.Popen(command, pass_fds=(writer,), env=os.environ | {NOTIFY: str(writer)}) as program:
         os.close(writer)
         with os.fdopen(reader) as reports:

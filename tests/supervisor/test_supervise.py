@@ -1,4 +1,4 @@
-"""The supervisor with real, tiny processes in place of the cluster's parts."""
+"""The supervisor with real, tiny processes in place of the cluster's components."""
 
 import asyncio
 import json
@@ -12,7 +12,7 @@ import pytest
 
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
-from kajitori.host.processes import Part, parts_of
+from kajitori.host.processes import Component, components_of
 from kajitori.kit.backoff import Backoff
 from kajitori.supervisor import renewal_schedule, supervise
 from kajitori.supervisor.progress import PipeReporter
@@ -22,9 +22,9 @@ READY = "import os,signal; os.write(int(os.environ['KAJITORI_NOTIFY_FD']), b'rea
 RENEWS_B = """print('{"restart": ["b"], "due_s": 7e9}')"""
 
 
-def test_parts_follow_the_record() -> None:
+def test_components_follow_the_record() -> None:
     def names(**values: object) -> list[str]:
-        return [part.name for part in parts_of(ClusterRecord(**values))]  # type: ignore[arg-type]
+        return [component.name for component in components_of(ClusterRecord(**values))]  # type: ignore[arg-type]
 
     assert names(nodes=2) == ["apiserver", "controllers", "node-1", "node-2"]
     assert names(nodes=0, disable=("controllers", "scheduler")) == ["apiserver"]
@@ -33,7 +33,7 @@ def test_parts_follow_the_record() -> None:
 
 
 class _Harness:
-    """A supervisor whose parts are one-line programs, with the reading end of its report pipe."""
+    """A supervisor whose components are one-line programs, with the reading end of its report pipe."""
 
     def __init__(
         self,
@@ -47,9 +47,13 @@ class _Harness:
         os.set_blocking(self.reader, False)
         self.programs = programs
         monkeypatch.setattr(
-            supervise, "parts_of", lambda record: tuple(Part(name, (text,)) for name, text in self.programs.items())
+            supervise,
+            "parts_of",
+            lambda record: tuple(Component(name, (text,)) for name, text in self.programs.items()),
         )
-        monkeypatch.setattr(supervise, "command_of", lambda part, layout: [sys.executable, "-c", part.arguments[0]])
+        monkeypatch.setattr(
+            supervise, "command_of", lambda component, layout: [sys.executable, "-c", component.arguments[0]]
+        )
         monkeypatch.setattr(supervise, "Backoff", lambda **_: Backoff(initial_s=0.01, max_s=0.01))
         limits = StartLimits(frozenset(programs), ready_within_s)
         self.supervisor = Supervisor(self.layout, ClusterRecord(), PipeReporter(writer), limits)
@@ -71,25 +75,25 @@ class _Harness:
         await asyncio.wait_for(seen.wait(), 60)
         assert wanted in text
 
-    def state(self, part: str) -> dict[str, float]:
-        return json.loads(self.layout.state(part).read_text())
+    def state(self, component: str) -> dict[str, float]:
+        return json.loads(self.layout.state(component).read_text())
 
 
-def test_it_reports_done_when_every_part_is_ready(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_it_reports_done_when_every_component_is_ready(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario() -> None:
         harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
         running = asyncio.ensure_future(harness.supervisor.run())
         await harness.reports("done")
         harness.supervisor.stop()
         await asyncio.wait_for(running, 60)
-        for part in "ab":
+        for component in "ab":
             with pytest.raises(ProcessLookupError):
-                os.kill(int(harness.state(part)["pid"]), 0)
+                os.kill(int(harness.state(component)["pid"]), 0)
 
     asyncio.run(scenario())
 
 
-def test_a_killed_part_is_started_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_killed_component_is_started_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The first run of `b` never becomes ready, the second does."""
     program = f"""
 import pathlib, signal
@@ -124,7 +128,7 @@ def test_component_with_new_certificates_is_restarted(tmp_path: Path, monkeypatc
         monkeypatch.setattr(supervise, "BETWEEN_PARTS_S", 0.0)
         running = asyncio.ensure_future(harness.supervisor.run())
         await harness.reports("done")
-        before = {part: harness.state(part) for part in "ab"}
+        before = {component: harness.state(component) for component in "ab"}
         harness.supervisor.certificates.check_now()
         while harness.state("b")["restarts"] == 0:
             await asyncio.sleep(0.01)
@@ -140,17 +144,17 @@ def test_adding_and_removing_components_leaves_others_running(tmp_path: Path, mo
         harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
         running = asyncio.ensure_future(harness.supervisor.run())
         await harness.reports("done")
-        before = {part: int(harness.state(part)["pid"]) for part in "ab"}
+        before = {component: int(harness.state(component)["pid"]) for component in "ab"}
         harness.programs = {"a": READY, "c": READY}
         harness.supervisor.follow(ClusterRecord())
         await _exists(harness.layout.state("c"))
-        await _until(lambda: harness.supervisor.parts == ("a", "c"))
+        await _until(lambda: harness.supervisor.components == ("a", "c"))
         assert not Path(f"/proc/{before['b']}").exists()
         assert not harness.layout.state("b").exists()
         harness.programs = {"a": READY, "b": READY}
         harness.supervisor.follow(ClusterRecord())
         await _exists(harness.layout.state("b"))
-        await _until(lambda: harness.supervisor.parts == ("a", "b"))
+        await _until(lambda: harness.supervisor.components == ("a", "b"))
         assert int(harness.state("a")["pid"]) == before["a"]
         harness.supervisor.stop()
         await asyncio.wait_for(running, 60)
@@ -168,7 +172,7 @@ def _run(harness: _Harness) -> None:
 def test_crash_looping_component_fails_the_start_with_its_reason(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The reason is the last line that the part printed, without the ruler that ends a group's traceback."""
+    """The reason is the last line that the component printed, without the ruler that ends a group's traceback."""
     failing = r"import sys; sys.exit('Traceback\n  | ValueError: no such thing\n  +-----')"
     harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": failing})
     _run(harness)

@@ -54,7 +54,7 @@ class Resolver:
                 response.answer.append(dns.rrset.from_text(name, _TTL_S, "IN", "CNAME", str(owner)))
             response.answer.append(dns.rrset.from_text_list(owner, _TTL_S, "IN", kind, data[kind]))
         if not response.answer and response.rcode() != dns.rcode.SERVFAIL:
-            response.ca.append(dns.rrset.from_text(".", _TTL_S, "IN", "SOA", f"ns. me. 1 1 1 1 {_TTL_S}"))
+            response.authority.append(dns.rrset.from_text(".", _TTL_S, "IN", "SOA", f"ns. me. 1 1 1 1 {_TTL_S}"))
         limit = max(query.payload, 512) if transport == "udp" else 65535
         return response.to_wire(max_size=limit, prefer_truncation=True)
 

@@ -154,7 +154,7 @@ class Cluster:
         found: dict[str, Any] = json.loads(self.kajitori("status", "-o", "json", check=False).stdout)
         return found
 
-    def part_pid(self, name: str) -> int:
+    def component_pid(self, name: str) -> int:
         return int(next(part["pid"] for part in self.status()["parts"] if part["name"] == name))
 
 

@@ -10,7 +10,7 @@ from kajitori.certificates.renewal import renew
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import require_record
-from kajitori.host.processes import parts_of
+from kajitori.host.processes import components_of
 
 
 def main() -> None:
@@ -20,7 +20,7 @@ def main() -> None:
         renew(layout, record, time.time())
         # The parts of that release read their certificates only at their start.
         changed = _certificates(layout) != before
-        sys.stdout.writelines(f"{part.name}\n" for part in parts_of(record) if changed)
+        sys.stdout.writelines(f"{component.name}\n" for component in components_of(record) if changed)
     except CommandError as error:
         sys.exit(str(error))
 

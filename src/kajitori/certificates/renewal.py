@@ -21,7 +21,7 @@ from kajitori.credentials.identities import CONTROL_PLANE
 from kajitori.credentials.prepare import prepare
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ETCD, ClusterRecord, read_record, require_record, write_record
-from kajitori.host.processes import parts_of
+from kajitori.host.processes import components_of
 from kajitori.kit.clock import SystemClock
 
 CHECK_INTERVAL_S = 86400.0
@@ -55,7 +55,7 @@ def renew(layout: Layout, record: ClusterRecord, now_s: float) -> Renewal:
         present = replace(present, machine_ip=moved.machine_ip, second_machine_ip=moved.second_machine_ip)
         write_record(layout, present)
         restarting |= {"etcd", "apiserver", *moved.node_names}
-    restart = tuple(part.name for part in parts_of(moved) if part.name in restarting)
+    restart = tuple(component.name for component in components_of(moved) if component.name in restarting)
     if failure is not None and not restart:
         raise failure
     times = (found.renewal_s for found in certificates_of(layout, moved))

@@ -183,16 +183,16 @@ class Layout:
         """A directory below /run for each data directory."""
         return Path("/run/kajitori") / hashlib.sha256(str(self.root).encode()).hexdigest()[:8]
 
-    def state(self, part: str) -> Path:
+    def state(self, component: str) -> Path:
         """The supervisor's notes about a component: pid, start, restarts."""
-        return self.root / "parts" / f"{part}.json"
+        return self.root / "parts" / f"{component}.json"
 
-    def log(self, part: str) -> Path:
-        return self.logs / f"{part}.log"
+    def log(self, component: str) -> Path:
+        return self.logs / f"{component}.log"
 
-    def errors(self, part: str) -> Path:
+    def errors(self, component: str) -> Path:
         """The file for a process's direct output, which is short: its records go to its log."""
-        return self.logs / f"{part}.err"
+        return self.logs / f"{component}.err"
 
     def identity(self, name: str) -> Path:
         """The kubeconfig of one of the cluster's own identities."""

@@ -12,7 +12,7 @@ from kajitori.datadir.record import ClusterRecord, require_record
 from kajitori.etcd.cluster import reject_clone, reject_superseded
 from kajitori.etcd.member import CLIENT_PORT, LOOPBACK, METRICS_PORT, member_address, member_name, peer_url, program
 from kajitori.etcd.trust import note_trusted, turn_to_restart
-from kajitori.host.processes import is_part, process_end, read_state, stop_limit_s
+from kajitori.host.processes import is_component, process_end, read_state, stop_limit_s
 from kajitori.host.readiness import notify_ready
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import SystemClock
@@ -144,7 +144,7 @@ async def _other_address(record: ClusterRecord, address: str) -> str:
 async def _last_request(layout: Layout, record: ClusterRecord) -> None:
     """All components get the stop signal at the same time, but the API server still finishes requests."""
     state = read_state(layout, "apiserver")
-    if state is not None and is_part(state, layout):
+    if state is not None and is_component(state, layout):
         await process_end(state.pid, stop_limit_s(record) - OWN_STOP_S)
 
 

@@ -30,7 +30,7 @@ STOP_LIMIT_S = 15.0
 
 
 @dataclass(frozen=True, slots=True)
-class Part:
+class Component:
     """A process that the supervisor keeps running."""
 
     name: str
@@ -38,7 +38,7 @@ class Part:
 
 
 @dataclass(frozen=True, slots=True)
-class PartState:
+class ComponentState:
     """The supervisor's notes about a process that it started. `started` is in seconds since the epoch."""
 
     pid: int
@@ -68,21 +68,21 @@ def stop_limit_s(record: ClusterRecord) -> float:
         return STOP_LIMIT_S
 
 
-def parts_of(record: ClusterRecord) -> tuple[Part, ...]:
+def components_of(record: ClusterRecord) -> tuple[Component, ...]:
     """All processes of the cluster on this machine."""
-    parts = [Part("switch", ("switch",))] if record.has_switch else []
+    components = [Component("switch", ("switch",))] if record.has_switch else []
     if record.runs_etcd:
-        parts.append(Part("etcd", ("etcd",)))
+        components.append(Component("etcd", ("etcd",)))
     if record.role.is_server:
-        parts.append(Part("apiserver", ("apiserver",)))
+        components.append(Component("apiserver", ("apiserver",)))
     disable = ("--disable", ",".join(record.disable)) if record.disable else ()
     if record.role.is_server and not {"controllers", "scheduler"} <= set(record.disable):
         profile = ("--scheduler-config", record.scheduler_config) if record.scheduler_config else ()
-        parts.append(Part("controllers", ("controllers", *disable, *profile)))
+        components.append(Component("controllers", ("controllers", *disable, *profile)))
     if record.simulated_nodes:
-        parts.append(Part("simulator", ("simulator",)))
-    parts += [Part(name, ("node", "--node", name, *disable)) for name in record.node_names]
-    return tuple(parts)
+        components.append(Component("simulator", ("simulator",)))
+    components += [Component(name, ("node", "--node", name, *disable)) for name in record.node_names]
+    return tuple(components)
 
 
 def worker_name(number: int) -> str:
@@ -95,8 +95,8 @@ def workers_of(record: ClusterRecord) -> list[str]:
     return [worker_name(number + 1) for number in range(count)] if count > 1 and record.role.is_server else []
 
 
-def command_of(part: Part, layout: Layout) -> list[str]:
-    return module_command("kajitori", *part.arguments, "--data-dir", str(layout.root))
+def command_of(component: Component, layout: Layout) -> list[str]:
+    return module_command("kajitori", *component.arguments, "--data-dir", str(layout.root))
 
 
 def renewal_command(layout: Layout) -> list[str]:
@@ -111,28 +111,30 @@ def _identity(pid: int, layout: Layout) -> str:
     return f"{boot} {process.start_ticks} {folder}"
 
 
-def started_now(pid: int, layout: Layout, restarts: int) -> PartState:
-    return PartState(pid, time.time(), restarts, _identity(pid, layout))
+def started_now(pid: int, layout: Layout, restarts: int) -> ComponentState:
+    return ComponentState(pid, time.time(), restarts, _identity(pid, layout))
 
 
-def write_state(layout: Layout, part: str, state: PartState) -> None:
-    replace_file(layout.state(part), json.dumps(asdict(state)).encode())
+def write_state(layout: Layout, component: str, state: ComponentState) -> None:
+    replace_file(layout.state(component), json.dumps(asdict(state)).encode())
 
 
-def read_state(layout: Layout, part: str) -> PartState | None:
+def read_state(layout: Layout, component: str) -> ComponentState | None:
     try:
-        found = json.loads(layout.state(part).read_text())
-        return PartState(int(found["pid"]), float(found["started"]), int(found["restarts"]), found.get("identity", ""))
+        found = json.loads(layout.state(component).read_text())
+        return ComponentState(
+            int(found["pid"]), float(found["started"]), int(found["restarts"]), found.get("identity", "")
+        )
     except (OSError, ValueError, KeyError, TypeError):
         return None
 
 
-def noted_parts(layout: Layout) -> list[str]:
+def recorded_components(layout: Layout) -> list[str]:
     """The components that have a state, perhaps from an earlier start."""
     return [path.stem for path in layout.state("any").parent.glob("*.json")]
 
 
-def is_part(state: PartState, layout: Layout) -> bool:
+def is_component(state: ComponentState, layout: Layout) -> bool:
     """Whether the process is still one that we started, not another one with the same pid."""
     if state.identity:
         return state.identity == _identity(state.pid, layout)
@@ -145,8 +147,8 @@ def is_part(state: PartState, layout: Layout) -> bool:
 
 def end_orphans(layout: Layout) -> None:
     """End the processes that a killed supervisor left running; returns when they have ended."""
-    states = (read_state(layout, name) for name in noted_parts(layout))
-    pids = [state.pid for state in states if state is not None and is_part(state, layout)]
+    states = (read_state(layout, name) for name in recorded_components(layout))
+    pids = [state.pid for state in states if state is not None and is_component(state, layout)]
     if pids:
         asyncio.run(_end(pids))
 

@@ -27,7 +27,7 @@ def end_with_parent(number: signal.Signals = signal.SIGTERM, *, parent: int | No
 
 
 def notify_ready() -> None:
-    """Report once that this part is ready; later calls do nothing."""
+    """Report once that this component is ready; later calls do nothing."""
     if descriptor := os.environ.pop(NOTIFY, None):
         os.write(int(descriptor), b"ready\n")
         os.close(int(descriptor))

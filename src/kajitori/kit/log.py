@@ -13,8 +13,8 @@ FILE_BYTES_MAX = 8 << 20
 class _Formatter(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         moment = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(record.created))
-        part = record.name.removeprefix("kajitori.")
-        line = f"{moment}.{int(record.msecs):03d}Z {record.levelname[0]} {part}: {record.getMessage()}"
+        component = record.name.removeprefix("kajitori.")
+        line = f"{moment}.{int(record.msecs):03d}Z {record.levelname[0]} {component}: {record.getMessage()}"
         return f"{line}\n{self.formatException(record.exc_info)}" if record.exc_info else line
 
 

@@ -11,7 +11,7 @@ from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
-from kajitori.supervisor.first_start import start_part
+from kajitori.supervisor.first_start import start_component
 from kajitori.supervisor.forking import Launch
 from kajitori.supervisor.progress import Event, TerminalReporter, read_report
 
@@ -24,7 +24,7 @@ def start_in_background(
 ) -> None:
     """Start the supervisor in its own session. Returns when all components are ready; without `wait`, when the API
     responds, and on a machine that depends on others after some time in any case. Raises CommandError."""
-    supervisor, reader = start_part("supervisor", command, layout, launch)
+    supervisor, reader = start_component("supervisor", command, layout, launch)
     errors_path = layout.errors("supervisor")
     try:
         needs_others = needs_quorum or not record.role.is_server

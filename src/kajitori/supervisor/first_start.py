@@ -60,7 +60,7 @@ def import_shared() -> None:
         gc.freeze()  # a collection in a fork would write to every page of these objects, and so copy it
 
 
-def start_part(name: str, command: Sequence[str], layout: Layout, launch: Launch) -> Started:
+def start_component(name: str, command: Sequence[str], layout: Layout, launch: Launch) -> Started:
     """Raises OSError."""
     layout.logs.mkdir(parents=True, exist_ok=True)
     with layout.errors(name).open("wb") as errors:
@@ -75,7 +75,7 @@ def start_part(name: str, command: Sequence[str], layout: Layout, launch: Launch
     return Started(process, reader)
 
 
-def fork_parts(commands: Mapping[str, Sequence[str]], layout: Layout) -> dict[str, Started]:
+def fork_components(commands: Mapping[str, Sequence[str]], layout: Layout) -> dict[str, Started]:
     """Start as many components as possible; the supervisor executes the others. Raises SystemExit in each fork.
 
     Without a core for each component, the controllers leave theirs to the API server until it is ready.
@@ -86,7 +86,7 @@ def fork_parts(commands: Mapping[str, Sequence[str]], layout: Layout) -> dict[st
         awaited = started.get("apiserver") if lacks_cores and name == "controllers" else None
         launch = partial(fork_command, ends_with_parent=True, after=awaited.reader if awaited else None)
         try:
-            started[name] = start_part(name, command, layout, launch)
+            started[name] = start_component(name, command, layout, launch)
         except OSError as error:
             logger.warning("cannot fork %s: %s", name, one_line(error))
     return started

@@ -22,7 +22,7 @@ from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import lock_data_dir, lock_host
 from kajitori.datadir.record import ClusterRecord, require_record
 from kajitori.host.open_files import open_as_many_files_as_allowed
-from kajitori.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Part, PartState, parts_of
+from kajitori.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Component, ComponentState, components_of
 from kajitori.kit import log
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
@@ -84,9 +84,9 @@ def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tup
         replace_file(layout.foreground_pid, str(os.getpid()).encode())
     else:
         layout.foreground_pid.unlink(missing_ok=True)
-    awaited = {part.name for part in parts_of(record)} if options.wait else {"apiserver", "etcd"}
+    awaited = {component.name for component in components_of(record)} if options.wait else {"apiserver", "etcd"}
     supervisor = Supervisor(layout, record, report, StartLimits(frozenset(awaited)))
-    supervisor.fork_parts()
+    supervisor.fork_components()
     return supervisor, locks
 
 
@@ -98,7 +98,9 @@ def _take_over(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor
     state = json.loads(text)
     log.set_level(state["kept"]["log_level"])
     supervisor = Supervisor(layout, ClusterRecord(), report, StartLimits(frozenset()))
-    running = {Part(name, tuple(words)): PartState(*process) for name, words, process in state["supervisor"]["parts"]}
+    running = {
+        Component(name, tuple(words)): ComponentState(*process) for name, words, process in state["supervisor"]["parts"]
+    }
     supervisor.adopt(running, state["supervisor"]["stop_limit_s"])
     return supervisor, state["kept"]["locks"]
 

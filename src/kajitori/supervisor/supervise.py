@@ -17,10 +17,10 @@ from kajitori.datadir.failure import last_words, one_line
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
 from kajitori.host.processes import (
-    Part,
-    PartState,
+    Component,
+    ComponentState,
     command_of,
-    parts_of,
+    components_of,
     started_now,
     stop_limit_s,
     write_state,
@@ -28,13 +28,13 @@ from kajitori.host.processes import (
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.linux import pidfd_open
-from kajitori.supervisor.first_start import Started, fork_parts, start_part
+from kajitori.supervisor.first_start import Started, fork_components, start_component
 from kajitori.supervisor.forking import Child, Process, execute_command
 from kajitori.supervisor.progress import Event, Reporter
 from kajitori.supervisor.renewal_schedule import RenewalScheduler, renew_in_process
 
 NOTE_AGAIN_S = 5.0
-BETWEEN_PARTS_S = 10.0
+BETWEEN_COMPONENTS_S = 10.0
 STABLE_AFTER_S = 10.0
 """A component that ran this long is restarted at once when it ends."""
 
@@ -45,7 +45,7 @@ logger = logging.getLogger("kajitori.supervisor")
 class StartLimits:
     """Limits after which the start of a cluster counts as failed. Other components are restarted forever."""
 
-    parts: frozenset[str]
+    components: frozenset[str]
     """The components that must become ready."""
     ready_within_s: float = 240.0
     """After this time `up` reports a failure, but the components continue to start: the machine may just be slow."""
@@ -59,7 +59,7 @@ class Supervisor:
 
     def __init__(self, layout: Layout, record: ClusterRecord, report: Reporter, limits: StartLimits) -> None:
         self._layout = layout
-        self._parts = parts_of(record)
+        self._components = components_of(record)
         self._forked: dict[str, Started] = {}
         self._kept: dict[str, asyncio.Task[None]] = {}
         self._leaving: dict[str, asyncio.Event] = {}
@@ -68,10 +68,10 @@ class Supervisor:
         self._report = report
         self._limits = limits
         self._ended = asyncio.Event()
-        """Set when no part is left."""
+        """Set when no component is left."""
         self._fault: BaseException | None = None
-        self._states: dict[str, PartState] = {}
-        self._adopted: dict[str, PartState] = {}
+        self._states: dict[str, ComponentState] = {}
+        self._adopted: dict[str, ComponentState] = {}
         self._stopping = False
         self._ready: set[str] = set()
         self._backoff = Backoff(initial_s=0.5, max_s=10.0)
@@ -81,19 +81,21 @@ class Supervisor:
         """The reason why the cluster did not start."""
 
     @property
-    def parts(self) -> tuple[str, ...]:
+    def components(self) -> tuple[str, ...]:
         """The components that are kept running now, or are just ending."""
         return tuple(sorted(self._kept))
 
-    def fork_parts(self) -> None:
+    def fork_components(self) -> None:
         """Start the components as forks, before there is an event loop; `run` takes them over. Without this call, and
         for every restart, they are executed. Raises SystemExit in each fork."""
-        self._forked = fork_parts({part.name: command_of(part, self._layout) for part in self._parts}, self._layout)
+        self._forked = fork_components(
+            {component.name: command_of(component, self._layout) for component in self._components}, self._layout
+        )
 
-    def adopt(self, running: Mapping[Part, PartState], limit_s: float) -> None:
+    def adopt(self, running: Mapping[Component, ComponentState], limit_s: float) -> None:
         """Keep these child processes instead of the record's components. Only for release d4ccf4ad; before `run`."""
-        self._parts, self._stop_limit_s = tuple(running), limit_s
-        self._adopted = {part.name: state for part, state in running.items()}
+        self._components, self._stop_limit_s = tuple(running), limit_s
+        self._adopted = {component.name: state for component, state in running.items()}
         self._ready = set(self._adopted)
 
     def stop(self) -> None:
@@ -105,32 +107,32 @@ class Supervisor:
         """Start the components that are new in the record, and end those that it no longer has. All others continue."""
         if self._stopping:
             return
-        self._parts = parts_of(record)
-        names = {part.name for part in self._parts}
+        self._components = components_of(record)
+        names = {component.name for component in self._components}
         for name in self._leaving.keys() - names:
             logger.info("%s is no longer part of the cluster", name)
             self._leaving[name].set()
-        for part in self._parts:
-            if part.name not in self._kept or self._leaving[part.name].is_set():
-                self._begin(part)
+        for component in self._components:
+            if component.name not in self._kept or self._leaving[component.name].is_set():
+                self._begin(component)
 
-    def _begin(self, part: Part) -> None:
-        before, leaving = self._kept.get(part.name), asyncio.Event()
+    def _begin(self, component: Component) -> None:
+        before, leaving = self._kept.get(component.name), asyncio.Event()
         if self._stopping:
             leaving.set()
 
         async def keep() -> None:
             if before is not None:
                 await asyncio.wait({before})
-            await self._keep(part, leaving)
-            self._ready.discard(part.name)
+            await self._keep(component, leaving)
+            self._ready.discard(component.name)
             if not self._stopping:
                 with contextlib.suppress(OSError):
-                    self._layout.state(part.name).unlink(missing_ok=True)
+                    self._layout.state(component.name).unlink(missing_ok=True)
 
-        self._leaving[part.name] = leaving
-        self._kept[part.name] = asyncio.ensure_future(keep())
-        self._kept[part.name].add_done_callback(lambda task: self._forget(part.name, task))
+        self._leaving[component.name] = leaving
+        self._kept[component.name] = asyncio.ensure_future(keep())
+        self._kept[component.name].add_done_callback(lambda task: self._forget(component.name, task))
 
     def _forget(self, name: str, task: asyncio.Task[None]) -> None:
         if self._kept.get(name) is task:
@@ -146,8 +148,8 @@ class Supervisor:
         limit = asyncio.get_running_loop().call_later(self._limits.ready_within_s, self._check_ready)
         renewing = asyncio.ensure_future(self.certificates.run())
         try:
-            for part in self._parts:
-                self._begin(part)
+            for component in self._components:
+                self._begin(component)
             await self._ended.wait()
             if self._fault is not None:
                 raise self._fault
@@ -161,11 +163,11 @@ class Supervisor:
         if (state := self._states.get(name)) is not None and name in self._kept:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(state.pid, signal.SIGTERM)
-            await asyncio.sleep(BETWEEN_PARTS_S)
+            await asyncio.sleep(BETWEEN_COMPONENTS_S)
 
     def _check_ready(self) -> None:
         """Called when the time limit for the whole start has passed."""
-        waiting = sorted({part.name for part in self._parts} & self._limits.parts - self._ready)
+        waiting = sorted({component.name for component in self._components} & self._limits.components - self._ready)
         if waiting:
             last = last_words(self._layout.log(waiting[0]))
             why = f"{', '.join(waiting)} did not become ready within {self._limits.ready_within_s:.0f} s"
@@ -178,45 +180,46 @@ class Supervisor:
         logger.error("%s; stopping", why)
         self.stop()
 
-    async def _keep(self, part: Part, leaving: asyncio.Event) -> None:
-        failures, restarts = 0, self._adopted[part.name].restarts if part.name in self._adopted else 0
+    async def _keep(self, component: Component, leaving: asyncio.Event) -> None:
+        failures, restarts = 0, self._adopted[component.name].restarts if component.name in self._adopted else 0
         # A process that already runs must be stopped, even if the signal for that came first.
-        while not leaving.is_set() or part.name in self._adopted or part.name in self._forked:
+        while not leaving.is_set() or component.name in self._adopted or component.name in self._forked:
             started = time.monotonic()
-            why = await self._run_once(part, restarts, leaving)
+            why = await self._run_once(component, restarts, leaving)
             if leaving.is_set():
                 break
             restarts += 1
             failures = 1 if time.monotonic() - started > STABLE_AFTER_S else failures + 1
             delay_s = 0.0 if failures == 1 else self._backoff.delay_s(failures - 1)
-            logger.warning("%s exited (%s); restarting it in %.1f s", part.name, why, delay_s)
-            if part.name not in self._ready:
-                self._check_start(part, why, restarts)
+            logger.warning("%s exited (%s); restarting it in %.1f s", component.name, why, delay_s)
+            if component.name not in self._ready:
+                self._check_start(component, why, restarts)
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(leaving.wait(), delay_s)
 
-    def _check_start(self, part: Part, why: str, deaths: int) -> None:
+    def _check_start(self, component: Component, why: str, deaths: int) -> None:
         """Called when a component has ended that was never ready."""
-        if deaths >= self._limits.deaths_max and part.name in self._limits.parts:
+        if deaths >= self._limits.deaths_max and component.name in self._limits.components:
             self._give_up(
-                f"{part.name} exited {deaths} times before it was ready: {why} (log: {self._layout.log(part.name)})"
+                f"{component.name} exited {deaths} times before it was ready: {why} (log: "
+                f"{self._layout.log(component.name)})"
             )
         elif deaths == 1:
-            self._report(Event.ENDED, f"{part.name} exited before it was ready and is being restarted: {why}")
+            self._report(Event.ENDED, f"{component.name} exited before it was ready and is being restarted: {why}")
 
-    async def _run_once(self, part: Part, restarts: int, leaving: asyncio.Event) -> str:
+    async def _run_once(self, component: Component, restarts: int, leaving: asyncio.Event) -> str:
         """Run the component's process once; returns the reason why it ended."""
         loop, reader = asyncio.get_running_loop(), None
         process: Process
-        if (adopted := self._adopted.pop(part.name, None)) is not None:
-            process, self._states[part.name] = Child(adopted.pid), adopted
+        if (adopted := self._adopted.pop(component.name, None)) is not None:
+            process, self._states[component.name] = Child(adopted.pid), adopted
         else:
             try:
-                process, reader = self._start(part)
+                process, reader = self._start(component)
             except OSError as error:
                 return f"it could not be started: {one_line(error)}"
-            self._note_state(part, started_now(process.pid, self._layout, restarts))
-            loop.add_reader(reader, self._on_notice, part, reader)
+            self._note_state(component, started_now(process.pid, self._layout, restarts))
+            loop.add_reader(reader, self._on_notice, component, reader)
         exited: asyncio.Future[int] = loop.create_future()
         descriptor = pidfd_open(process.pid)
         loop.add_reader(descriptor, self._on_exit, process, exited)
@@ -225,53 +228,53 @@ class Supervisor:
                 process.send_signal(signal.SIGTERM)
                 await asyncio.wait({exited}, timeout=self._stop_limit_s)
                 if not exited.done():
-                    logger.warning("%s did not stop within %.0f s; killing it", part.name, self._stop_limit_s)
+                    logger.warning("%s did not stop within %.0f s; killing it", component.name, self._stop_limit_s)
                     process.send_signal(signal.SIGKILL)
-            return self._cause(part, await exited)
+            return self._cause(component, await exited)
         finally:
             for each in (descriptor, reader):
                 if each is not None:
                     loop.remove_reader(each)
                     os.close(each)
 
-    def _cause(self, part: Part, code: int) -> str:
+    def _cause(self, component: Component, code: int) -> str:
         if code == -signal.SIGKILL:
             return "killed by SIGKILL, possibly out of memory"
-        words = last_words(self._layout.errors(part.name))
+        words = last_words(self._layout.errors(component.name))
         return words or (f"killed by {_signal_name(-code)}" if code < 0 else f"exit code {code}")
 
     def _on_exit(self, process: Process, exited: asyncio.Future[int]) -> None:
         if not exited.done():
             exited.set_result(process.wait())
 
-    def _start(self, part: Part) -> Started:
-        if part.name in self._forked:
-            return self._forked.pop(part.name)
-        return start_part(part.name, command_of(part, self._layout), self._layout, execute_command)
+    def _start(self, component: Component) -> Started:
+        if component.name in self._forked:
+            return self._forked.pop(component.name)
+        return start_component(component.name, command_of(component, self._layout), self._layout, execute_command)
 
-    def _on_notice(self, part: Part, reader: int) -> None:
+    def _on_notice(self, component: Component, reader: int) -> None:
         notice = os.read(reader, 4096)
         if not notice:
             asyncio.get_running_loop().remove_reader(reader)
             return
-        if part.name not in self._ready:
-            self._ready.add(part.name)
-            self._report(Event.READY, part.name)
-            if len(self._ready) == len(self._parts):
+        if component.name not in self._ready:
+            self._ready.add(component.name)
+            self._report(Event.READY, component.name)
+            if len(self._ready) == len(self._components):
                 self._report(Event.DONE)
 
-    def _note_state(self, part: Part, state: PartState) -> None:
+    def _note_state(self, component: Component, state: ComponentState) -> None:
         """Save the state for `status`. A full disk must not end the cluster, so this is tried again later."""
-        self._states[part.name] = state
+        self._states[component.name] = state
         try:
-            write_state(self._layout, part.name, state)
+            write_state(self._layout, component.name, state)
         except OSError as error:
-            logger.warning("cannot save the state of %s yet: %s", part.name, one_line(error))
-            asyncio.get_running_loop().call_later(NOTE_AGAIN_S, self._note_again, part, state)
+            logger.warning("cannot save the state of %s yet: %s", component.name, one_line(error))
+            asyncio.get_running_loop().call_later(NOTE_AGAIN_S, self._note_again, component, state)
 
-    def _note_again(self, part: Part, state: PartState) -> None:
-        if self._states.get(part.name) is state and part.name in self._kept:
-            self._note_state(part, state)
+    def _note_again(self, component: Component, state: ComponentState) -> None:
+        if self._states.get(component.name) is state and component.name in self._kept:
+            self._note_state(component, state)
 
 
 def _signal_name(number: int) -> str:

@@ -19,7 +19,7 @@ from kajitori.datadir.data_dir import is_ours, reject_foreign, reject_unmountabl
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running
 from kajitori.datadir.record import ClusterRecord, write_record
-from kajitori.host.processes import PartState, is_part, started_now, write_state
+from kajitori.host.processes import ComponentState, is_component, started_now, write_state
 from tests.support.command_line import kajitori
 
 ALONE = ClusterRecord(nodes=0)
@@ -111,9 +111,9 @@ def test_orphans_of_release_d4ccf4ad_are_recognized_by_their_command_line(layout
     orphan = subprocess.Popen([sys.executable, "-c", program, "kajitori", str(layout.root)])
     other = subprocess.Popen([sys.executable, "-c", program, "kajitori", "/elsewhere"])
     try:
-        write_state(layout, "apiserver", PartState(orphan.pid, 0.0, 0))
-        write_state(layout, "controllers", PartState(other.pid, 0.0, 0))
-        while not is_part(PartState(orphan.pid, 0.0, 0), layout):
+        write_state(layout, "apiserver", ComponentState(orphan.pid, 0.0, 0))
+        write_state(layout, "controllers", ComponentState(other.pid, 0.0, 0))
+        while not is_component(ComponentState(orphan.pid, 0.0, 0), layout):
             pass  # Until exec, the child has this process's own command line.
         assert not is_running(layout)
         down(layout.root, purge=False)

@@ -22,7 +22,7 @@ from kajitori.cli.main import run
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.credentials.access import access_of
 from kajitori.datadir.record import ClusterRecord
-from kajitori.host.processes import parts_of
+from kajitori.host.processes import components_of
 from kajitori.scheduler.scheduler import NAME
 
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
@@ -105,7 +105,7 @@ def test_the_commands_take_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 def test_only_the_scheduling_process_gets_the_configuration(tmp_path: Path) -> None:
-    parts = {part.name: part.arguments for part in parts_of(ClusterRecord(scheduler_config="/s.yaml"))}
+    parts = {part.name: part.arguments for part in components_of(ClusterRecord(scheduler_config="/s.yaml"))}
     assert parts["controllers"] == ("controllers", "--scheduler-config", "/s.yaml")
     assert "--scheduler-config" not in parts["apiserver"]
 

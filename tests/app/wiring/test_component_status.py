@@ -9,7 +9,7 @@ from kajitori.app.wiring.component_status import component_checks
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
 from kajitori.host import processes
-from kajitori.host.processes import PartState, write_state
+from kajitori.host.processes import ComponentState, write_state
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.health import run_check
 
@@ -24,7 +24,7 @@ def found(folder: Path, record: ClusterRecord) -> dict[str, str]:
 
 
 def test_running_process_is_healthy(tmp_path: Path, monkeypatch) -> None:
-    write_state(Layout(tmp_path), "controllers", PartState(os.getpid(), 0.0, 0))
+    write_state(Layout(tmp_path), "controllers", ComponentState(os.getpid(), 0.0, 0))
     monkeypatch.setattr(components, "is_part", lambda state, layout: state.pid == os.getpid())
     assert found(tmp_path, ClusterRecord()) == {"scheduler": "", "controller-manager": "", "etcd-0": ""}
 
@@ -34,8 +34,8 @@ def test_component_that_is_not_running_is_probed_at_upstreams_port(tmp_path: Pat
     monkeypatch.setattr(components, "CONTROLLERS_PORT", 1)
     rejected = 'Get "https://127.0.0.1:1/healthz": dial tcp 127.0.0.1:1: connect: connection refused'
     assert found(tmp_path, ClusterRecord())["scheduler"] == rejected
-    write_state(Layout(tmp_path), "controllers", PartState(2**22 + 1, 0.0, 0))
-    assert not processes.is_part(PartState(2**22 + 1, 0.0, 0), Layout(tmp_path))
+    write_state(Layout(tmp_path), "controllers", ComponentState(2**22 + 1, 0.0, 0))
+    assert not processes.is_component(ComponentState(2**22 + 1, 0.0, 0), Layout(tmp_path))
     says = found(tmp_path, ClusterRecord(disable=("scheduler",)))
     assert says["scheduler"] == rejected
     assert says["controller-manager"].startswith("the process controllers (pid 4194305) is not running: see ")

@@ -15,7 +15,7 @@ from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running
 from kajitori.datadir.record import SWITCH_PORT, require_record
 from kajitori.host.clock_skew import skewed_clocks
-from kajitori.host.processes import is_part, parts_of, read_state, workers_of
+from kajitori.host.processes import components_of, is_component, read_state, workers_of
 from kajitori.kit.clock import SystemClock
 
 RESPONSE_LIMIT_S = 5.0
@@ -25,11 +25,11 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
     layout = Layout(data_dir)
     record = require_record(layout)
     running = is_running(layout)
-    names = [part.name for part in parts_of(record)]
+    names = [component.name for component in components_of(record)]
     if workers := workers_of(record):
         after = names.index("apiserver") + 1
         names[after:after] = workers
-    parts = [_part_status(layout, name) for name in names]
+    components = [_component_status(layout, name) for name in names]
     api, nodes = asyncio.run(ask_api(layout)) if running else ("stopped", {})
     for name in record.node_names:
         nodes.setdefault(name, "unknown")
@@ -41,14 +41,14 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
     server = f"127.0.0.1:{record.port if record.role.is_server else SWITCH_PORT}"
     clocks = asyncio.run(skewed_clocks(layout, SystemClock(), server)) if running and record.has_switch else {}
     disk = full_disk(layout) or "ok"
-    return ClusterStatus(str(layout.root), running, f"https://{server}", api, parts, nodes, disk, members, clocks)
+    return ClusterStatus(str(layout.root), running, f"https://{server}", api, components, nodes, disk, members, clocks)
 
 
-def _part_status(layout: Layout, name: str) -> ComponentStatus:
+def _component_status(layout: Layout, name: str) -> ComponentStatus:
     state = read_state(layout, name)
     if state is None:
         return ComponentStatus(name, False, 0, 0.0, 0)
-    return ComponentStatus(name, is_part(state, layout), state.pid, state.started, state.restarts)
+    return ComponentStatus(name, is_component(state, layout), state.pid, state.started, state.restarts)
 
 
 async def ask_api(layout: Layout) -> tuple[str, dict[str, str]]:

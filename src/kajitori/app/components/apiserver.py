@@ -40,7 +40,7 @@ from kajitori.datadir.flags import Flags
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ETCD, MASTERS, ClusterRecord, require_record
 from kajitori.etcd.member import store_url
-from kajitori.host.processes import is_part, process_end, read_state
+from kajitori.host.processes import is_component, process_end, read_state
 from kajitori.host.readiness import notify_ready
 from kajitori.host.worker import this_worker
 from kajitori.kit.clock import Clock, SystemClock
@@ -125,7 +125,7 @@ async def _leases_given_back(layout: Layout) -> None:
     """All components get the stop signal at the same time. The controllers still give their leases back, so that those
     of another machine take over at once."""
     state = read_state(layout, "controllers")
-    if state is not None and is_part(state, layout):
+    if state is not None and is_component(state, layout):
         await process_end(state.pid, LEASES_S)
 
 

@@ -17,7 +17,7 @@ from kajitori.apiserver.workers.call_router import CallRouter
 from kajitori.cli.interface import ComponentOptions
 from kajitori.datadir.failure import last_words, one_line
 from kajitori.datadir.layout import Layout
-from kajitori.host.processes import NOTIFY, Part, command_of, process_end, started_now, worker_name, write_state
+from kajitori.host.processes import NOTIFY, Component, command_of, process_end, started_now, worker_name, write_state
 from kajitori.host.worker import Worker
 from kajitori.kit import process_metrics
 from kajitori.kit.backoff import Backoff
@@ -127,7 +127,7 @@ class Pool:
                 store=far_store,
             )
             self._processes[number] = subprocess.Popen(
-                command_of(Part("apiserver", ("apiserver",)), self._layout),
+                command_of(Component("apiserver", ("apiserver",)), self._layout),
                 stdin=subprocess.DEVNULL,
                 stderr=theirs.enter_context(self._errors(number).open("wb")),
                 pass_fds=[each for each in (worker.memory, far_calls, far_connections, far_store) if each is not None],

@@ -21,7 +21,7 @@ OnFailure = Callable[[str, str], None]
 """Called with the name of a component that failed, and a sentence that gives the reason."""
 
 
-class Parts:
+class Components:
     """Runs components forever. `failing` is the node's health: it maps components that do not work now to the reason. A
     component may add entries of its own while it runs."""
 

@@ -9,7 +9,7 @@ from typing import Any, cast
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import parse_timestamp
-from kajitori.app.components.isolation import Parts
+from kajitori.app.components.isolation import Components
 from kajitori.app.components.network_condition import NetworkCondition
 from kajitori.app.components.proxy_ports import serve_health, serve_metrics
 from kajitori.app.settings.kubelet import read_settings
@@ -115,8 +115,8 @@ class _Node:
         self._waited: list[Coroutine[Any, Any, Any]] = []
         self._copying: asyncio.Future[None] | None = None
         self._events = EventRecorder(self._client(self._name), clock, "kajitori-network", self._name)
-        self._parts = Parts(clock, self._report_failure, lambda: self._condition.changed())
-        self._condition = NetworkCondition(self._client(self._name), self._name, self._parts.failing, clock)
+        self._components = Components(clock, self._report_failure, lambda: self._condition.changed())
+        self._condition = NetworkCondition(self._client(self._name), self._name, self._components.failing, clock)
         families = cluster_network(record).families
         self._kernel = KernelChanges(clock, families)
         self._shared = Cache(self._client(PROXY), clock)
@@ -177,16 +177,16 @@ class _Node:
             self._copying = asyncio.ensure_future(copying)
             await asyncio.wait({self._copying}, timeout=IMAGES_LIMIT_S)
 
-    def _report_failure(self, part: str, why: str) -> None:
+    def _report_failure(self, component: str, why: str) -> None:
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": self._name, "uid": self._name}}
         self._condition.changed()
-        self._events.event(node, WARNING, "NetworkPartFailed", f"{part} failed and is being restarted: {why}")
+        self._events.event(node, WARNING, "NetworkPartFailed", f"{component} failed and is being restarted: {why}")
 
     def _client(self, identity: str) -> HttpClient:
         return client_of(self._options, identity, self._clock)
 
     def _network(self) -> list[Coroutine[Any, Any, None]]:
-        client, clock, keep, cache = self._client(PROXY), self._clock, self._parts.keep, self._shared
+        client, clock, keep, cache = self._client(PROXY), self._clock, self._components.keep, self._shared
         network, kernel = cluster_network(self._record), self._kernel
         pods = PodNetwork(pod_network_config(self._layout, self._record, self._name), cache, clock, kernel)
         tunnel = cast(Tunnel, self._record.tunnel)
@@ -205,7 +205,7 @@ class _Node:
             keep("network policies", self._policies.run),
         ]
         if self._number == 1:
-            reach = Reachability(self._name, network, cache, clock, self._parts.failing, self._condition.changed)
+            reach = Reachability(self._name, network, cache, clock, self._components.failing, self._condition.changed)
             services.append(keep("the reachability check", reach.run))
         if "proxy" not in self._options.disable:
             services += self._proxies(network, client, cache)
@@ -233,14 +233,14 @@ class _Node:
                 keep("DNS metrics", partial(metrics.run, addresses[0], METRICS_PORT)),
             ]
             announcer = Announcer(own, cache.informer(NODE), clock, self._name, addresses)
-            self._waited.append(self._parts.settled("the DNS server", announcer.announced))
+            self._waited.append(self._components.settled("the DNS server", announcer.announced))
             announcing = keep("DNS endpoint registration", partial(_announce, server, announcer))
             services += [keep("the DNS server", server.run), announcing]
         return [keep("watching Services", cache.run), *services]
 
     def _proxies(self, network: ClusterNetwork, client: HttpClient, cache: Cache) -> list[Coroutine[Any, Any, None]]:
         """A Service proxy for each address family, which share the ports for health and metrics."""
-        clock, keep = self._clock, self._parts.keep
+        clock, keep = self._clock, self._components.keep
         reports = Reports(self._name, cache, clock, [FAMILIES[number] for number in network.families])
         services = [
             keep("Service proxy health checks", partial(serve_health, reports, clock)),
@@ -255,7 +255,7 @@ class _Node:
             rules = RuleConfig(NodeView(self._name), table, node_ip=node_ip)
             proxy = Proxy(ProxyConfig(rules), cache, clock, self._kernel, client, reports)
             name = "the Service proxy" if each.family == network.family else f"the Service proxy for {family}"
-            self._waited.append(self._parts.settled(name, proxy.synced))
+            self._waited.append(self._components.settled(name, proxy.synced))
             services.append(keep(name, proxy.run))
         return services
 
@@ -266,11 +266,11 @@ class _Node:
         gateways = Gateways(gateway_config(self._record, self._name), client, cache, self._clock, self._kernel)
         controller = IngressController(config, client, cache, self._clock, self._kernel, gateways)
         metrics = EnvoyMetrics(controller.envoy.admin, self._clock)
-        self._waited.append(self._parts.settled("the Ingress", controller.ready))
+        self._waited.append(self._components.settled("the Ingress", controller.ready))
         return [
-            self._parts.keep("watching Ingresses", cache.run),
-            self._parts.keep("the Ingress", controller.run),
-            self._parts.keep(
+            self._components.keep("watching Ingresses", cache.run),
+            self._components.keep("the Ingress", controller.run),
+            self._components.keep(
                 "Ingress metrics",
                 partial(metrics.run, self._record.node_address(self._name), ENVOY_METRICS_PORT),
             ),

@@ -41,11 +41,11 @@ _PACKAGES = {
 logger = logging.getLogger("kajitori.app")
 
 
-def run_component(part: str, options: ComponentOptions) -> None:
+def run_component(component: str, options: ComponentOptions) -> None:
     """Raises CommandError when the component cannot start."""
     import uvloop
 
-    if part == "scheduler":
+    if component == "scheduler":
         from kajitori.app.settings.scheduler import reaching, write_configuration
 
         options = reaching(options)
@@ -55,8 +55,8 @@ def run_component(part: str, options: ComponentOptions) -> None:
     open_as_many_files_as_allowed()
     layout = Layout(options.data_dir)
     stored_level = "info" if options.elsewhere else require_record(layout).log_level
-    name = options.node or part
-    if part == "apiserver" and (worker := this_worker()) is not None:
+    name = options.node or component
+    if component == "apiserver" and (worker := this_worker()) is not None:
         worker.die_with_parent()
         name = worker_name(worker.number)
         options = replace(options, apiserver=tuple(worker.flags), log_level=worker.log_level)
@@ -67,18 +67,20 @@ def run_component(part: str, options: ComponentOptions) -> None:
     log.set_level(options.log_level or stored_level)
     try:
         with importing():
-            if part == "node":
+            if component == "node":
                 from kajitori.app.components.node import enter
 
                 enter(options)
-            run = _runner(part, layout)
+            run = _runner(component, layout)
     except ImportError as error:
         raise CommandError(
-            f"{part} needs the Python package {error.name}: install it with `pip install 'kajitori[node]'`"
+            f"{component} needs the Python package {error.name}: install it with `pip install 'kajitori[node]'`"
         ) from error
-    if part == "apiserver":
+    if component == "apiserver":
         sys.setswitchinterval(SWITCH_INTERVAL_S)
-    hold_modules(f"kajitori.{package}" for package in _PACKAGES.get(part, ()) if f"kajitori.{package}" in sys.modules)
+    hold_modules(
+        f"kajitori.{package}" for package in _PACKAGES.get(component, ()) if f"kajitori.{package}" in sys.modules
+    )
     try:
         uvloop.run(_until_signal(run, options))
     except CommandError as error:
@@ -89,34 +91,34 @@ def run_component(part: str, options: ComponentOptions) -> None:
         raise CommandError(f"{name} failed: {one_line(error)}") from error
 
 
-def _runner(part: str, layout: Layout) -> Run:
-    if part == "apiserver" and this_worker() is None and require_record(layout).apiserver_processes > 1:
+def _runner(component: str, layout: Layout) -> Run:
+    if component == "apiserver" and this_worker() is None and require_record(layout).apiserver_processes > 1:
         from kajitori.app.components.apiserver_main import run_main
 
         return run_main
-    if part == "apiserver":
+    if component == "apiserver":
         from kajitori.app.components.apiserver import run_apiserver
 
         return run_apiserver
-    if part == "node":
+    if component == "node":
         from kajitori.app.components.node import run_node
 
         return run_node
-    if part == "etcd":
+    if component == "etcd":
         from kajitori.etcd.process import run_etcd
 
         return run_etcd
-    if part == "simulator":
+    if component == "simulator":
         from kajitori.app.components.simulator import run_simulator
 
         return run_simulator
-    if part == "switch":
+    if component == "switch":
         from kajitori.api_balancer.balancer import run_switch
 
         return run_switch
     from kajitori.app.components.controllers import run_controllers, run_scheduler
 
-    return run_scheduler if part == "scheduler" else run_controllers
+    return run_scheduler if component == "scheduler" else run_controllers
 
 
 async def _until_signal(run: Run, options: ComponentOptions) -> None:

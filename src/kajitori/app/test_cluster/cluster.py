@@ -116,7 +116,7 @@ async def scratch_cluster(
     scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(client, clock, NAME))
     simulated = SimConfig(nodes=shapes_of(nodes), workers=1, in_test_cluster=True)
     simulation = SimulatedNodes(simulated, kubelets, loops.cache, clock)
-    parts = [asyncio.ensure_future(part.run()) for part in (loops, scheduler, simulation)]
+    components = [asyncio.ensure_future(component.run()) for component in (loops, scheduler, simulation)]
     try:
         found = await server.serve(ADDRESS, port, tls.front)
         await simulation.ready.wait()
@@ -124,9 +124,9 @@ async def scratch_cluster(
             await clock.sleep(0.005)
         yield ScratchCluster(found, client, server)
     finally:
-        for part in parts:
-            part.cancel()
-        await asyncio.gather(*parts, return_exceptions=True)
+        for component in components:
+            component.cancel()
+        await asyncio.gather(*components, return_exceptions=True)
         scheduler.close()
         await guard.stop()
         await server.stop()

@@ -8,7 +8,7 @@ import ssl
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
 from kajitori.host.component_ports import CONTROLLERS_PORT, SCHEDULER_PORT
-from kajitori.host.processes import is_part, read_state
+from kajitori.host.processes import is_component, read_state
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.health import Check
 from kajitori.kit.http_parser import BadMessage, fetch
@@ -30,7 +30,7 @@ def component_checks(layout: Layout, record: ClusterRecord, store: Check, clock:
 def _part(name: str, port: int, layout: Layout, record: ClusterRecord, clock: Clock) -> Check:
     async def check() -> str:
         state = read_state(layout, _PROCESS) if name not in record.disable else None
-        if state is not None and is_part(state, layout):
+        if state is not None and is_component(state, layout):
             return ""
         why = await _asked(port, clock)
         if why and state is not None:
