@@ -1,4 +1,4 @@
-"""Memoizes checks of equal documents: the pods of one template are equal, and so are most updates of a status.
+"""Compares documents, and memoizes checks of equal ones, such as the pods of one template.
 
 A document's bytes are its key. Every cache is bounded. Long documents are never cached, because any client can send
 them.

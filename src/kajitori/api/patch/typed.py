@@ -212,7 +212,7 @@ def changed_fields(node: Node, old: Any, new: Any, removed: list[str] | None = N
         return _all_fields(node, new)
     if old == new and type(old) is type(new):
         return None
-    if not _has_items(old) and not _has_items(new):
+    if not _has_items(new) and not _has_items(old):
         return {}
     one = new if old is None else old
     is_map = _is_map(node, one) and not node.atomic
@@ -223,15 +223,17 @@ def changed_fields(node: Node, old: Any, new: Any, removed: list[str] | None = N
     else:
         return {}
     found: Object = {}
-    for name, before, after in pairs:
+    for name, before, after in sorted(pairs, key=itemgetter(0)):
         if after is MISSING:
             if removed is not None:
                 removed.append(name)
             continue
-        child = child_of(node, name) if is_map else _element(node)
-        if (below := changed_fields(child, before, after, removed)) is not None:
+        below: Object | None = LEAF
+        if type(after) in CONTAINERS or type(before) in CONTAINERS:
+            below = changed_fields(child_of(node, name) if is_map else _element(node), before, after, removed)
+        if below is not None:
             found[f"f:{name}" if is_map else name] = below
-    return dict(sorted(found.items())) if found else None
+    return found or None
 
 
 def _all_fields(node: Node, new: Any) -> Object:

@@ -36,4 +36,4 @@ def _reason(error: Exception) -> str:
 
 
 def matches(text: str, pattern: str) -> bool:
-    return compiled(pattern).search(text) is not None
+    return compiled(pattern).search(text.encode()) is not None  # for a str, re2 also converts the offsets of a match
