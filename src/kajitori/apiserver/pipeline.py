@@ -31,7 +31,7 @@ from kajitori.apiserver.requests.rejections import forbidden
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.responses import status_response, with_warnings
 from kajitori.apiserver.requests.timeout import check_timeout
-from kajitori.apiserver.requests.types import Headers, Request, RequestContext, Sender
+from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import OutcomeUnknown, TooLarge, Unavailable
 
@@ -66,18 +66,6 @@ def credentials_of(request: Request, named: Mapping[str, str] = _NOBODY) -> Cred
         return Credentials(None, token)
     chain = request.connection.chain if request.connection is not None else ()
     return Credentials(request.certificate, token, chain, named)
-
-
-def _sender_of(request: Request, user_headers: tuple[str, ...]) -> Sender:
-    headers = request.headers
-    kept = headers if isinstance(headers, Headers) else None
-    if kept is not None and kept.sender is not None:
-        return kept.sender
-    named = {name: text for name, text in headers.items() if name.startswith(user_headers)}
-    sender = Sender(credentials_of(request, named or _NOBODY), asks_to_impersonate(headers), bool(named))
-    if kept is not None:
-        kept.sender = sender
-    return sender
 
 
 class Pipeline:
@@ -149,15 +137,15 @@ class Pipeline:
         if "timeout" in request.query.text and info.verb != "watch" and info.subresource not in LONG_SUBRESOURCES:
             check_timeout(request.query)
         if user is None:
-            credentials, impersonates, names_user = _sender_of(request, extension.user_headers)
+            named = {name: text for name, text in request.headers.items() if name.startswith(extension.user_headers)}
+            credentials, impersonates = credentials_of(request, named), asks_to_impersonate(request.headers)
             user = extension.authenticator.known(credentials)
             if user is None:
                 began_s = self._clock.monotonic()
                 user = await extension.authenticator.authenticate(credentials)
                 self._metrics.observe_authentication(self._clock.monotonic() - began_s)
-            if names_user:
-                prefixes = extension.user_headers
-                request.headers = {n: text for n, text in request.headers.items() if not n.startswith(prefixes)}
+            if named:
+                request.headers = {name: text for name, text in request.headers.items() if name not in named}
             paths = extension.anonymous_paths
             if paths is not None and user is ANONYMOUS and request.path not in paths:
                 raise Unauthorized()

@@ -216,7 +216,7 @@ class ApiServer:
         self.backend.authorizer = extension.authorizer
         self.backend.admission, self.backend.copies = extension.admission, Copies()
         self.backend.hooks = extension.hooks
-        self._http.name_users_by(("impersonate-", *extension.user_headers))
+        self._http.user_headers = ("impersonate-", *extension.user_headers)
         self.health.live.update(extension.live_checks)
         self.health.ready.update(extension.ready_checks)
         self._remote = extension.group_handlers

@@ -23,7 +23,6 @@ class HttpClient(WireClient):
         *,
         acts: bool = False,
         batches: bool = False,
-        needs_managers: bool = True,
     ) -> None:
         settings = settings or TransportSettings()
 
@@ -44,5 +43,5 @@ class HttpClient(WireClient):
             tokens = AccountTokens(WireClient(transport), clock)
             transport = ActingWire(transport, wire_for(nobody, batches), tokens)
         wire = MeasuredWire(transport, clock)
-        super().__init__(wire, needs_managers=needs_managers)
+        super().__init__(wire)
         self.families = wire.families

@@ -1,9 +1,8 @@
 """The verbs of the `Client` interface as requests: paths, queries and bodies of the Kubernetes API conventions."""
 
 import re
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import aclosing
-from functools import partial
 from typing import Any
 from urllib.parse import quote, urlencode
 
@@ -13,11 +12,9 @@ from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Disconnected, ObjectList, PatchType, WatchEvent, WatchEventType
-from kajitori.client.lean_json import can_be_lean, loads_lean
 from kajitori.client.wire import Wire, WireResponse, lines, read_all
 
 JSON = {"Content-Type": "application/json"}
-_Loads = Callable[[bytes], Any]
 _PLAIN = re.compile(r"[A-Za-z0-9_.~/:-]*").fullmatch
 _EVENT_TYPES = {kind.value: kind for kind in WatchEventType}
 
@@ -42,14 +39,10 @@ _REASONS = {
 
 
 class WireClient:
-    """Implements `kajitori.client.interface.Client` over any `Wire`. Closing the client closes the wire.
+    """Implements `kajitori.client.interface.Client` over any `Wire`. Closing the client closes the wire."""
 
-    Without `needs_managers`, objects may lack their managedFields. An update without them keeps the stored ones.
-    """
-
-    def __init__(self, wire: Wire, *, needs_managers: bool = True) -> None:
+    def __init__(self, wire: Wire) -> None:
         self._wire = wire
-        self._needs_managers = needs_managers
 
     async def get(
         self, resource: Resource, name: str, namespace: str | None = None, *, subresource: str | None = None
@@ -74,8 +67,7 @@ class WireClient:
             "continue": continue_token,
             "resourceVersion": resource_version,
         }
-        loads = partial(loads_lean, objects=-1) if self._loads(resource) is loads_lean else orjson.loads
-        found = await self._call("GET", _path(resource, namespace), query, loads=loads)
+        found = await self._call("GET", _path(resource, namespace), query)
         items = found.get("items") or []
         api_version, kind = resource.api_version, resource.kind
         for item in items:
@@ -95,7 +87,7 @@ class WireClient:
     ) -> Object:
         where = namespace or namespace_of(obj) or None
         path = _path(resource, where, name, subresource)
-        return await self._call("POST", path, body=orjson.dumps(obj), loads=self._loads(resource))
+        return await self._call("POST", path, body=orjson.dumps(obj))
 
     async def update(self, resource: Resource, obj: Object, *, subresource: str | None = None) -> Object:
         path = _path(resource, namespace_of(obj), name_of(obj), subresource)
@@ -121,7 +113,7 @@ class WireClient:
             {"fieldManager": field_manager, "force": "true" if force else ""} if field_manager or force else None,
             patch if isinstance(patch, bytes) else orjson.dumps(patch),
             {**headers, "Prefer": "return=minimal"} if minimal else headers,
-            _ignore if minimal else self._loads(resource),
+            ignore_body=minimal,
         )
 
     async def delete(
@@ -180,10 +172,9 @@ class WireClient:
         async with self._wire.stream(_target(_path(resource, namespace), query)) as (status, pieces):
             if status != 200:
                 raise error_of(WireResponse(status, {}, await read_all(pieces)))
-            loads = self._loads(resource)
             async with aclosing(lines(pieces)) as events:
                 async for line in events:
-                    yield _event(loads(line), resource)
+                    yield _event(orjson.loads(line), resource)
 
     async def raw(
         self, method: str, path: str, body: bytes = b"", headers: dict[str, str] | None = None
@@ -194,9 +185,6 @@ class WireClient:
     async def close(self) -> None:
         await self._wire.close()
 
-    def _loads(self, resource: Resource) -> _Loads:
-        return orjson.loads if self._needs_managers or not can_be_lean(resource) else loads_lean
-
     async def _call(
         self,
         method: str,
@@ -204,13 +192,14 @@ class WireClient:
         query: dict[str, Any] | None = None,
         body: bytes = b"",
         headers: dict[str, str] | None = None,
-        loads: _Loads = orjson.loads,
+        *,
+        ignore_body: bool = False,
     ) -> Object:
         sent = headers or (JSON if body else {})
         response = await self._wire.request(method, _target(path, query) if query else path, body, sent)
         if not 200 <= response.status < 300:
             raise error_of(response)
-        return _document(response.body, self._wire, loads)
+        return {} if ignore_body else _document(response.body, self._wire)
 
 
 def _path(resource: Resource, namespace: str | None, name: str | None = None, subresource: str | None = None) -> str:
@@ -223,13 +212,9 @@ def _target(path: str, query: dict[str, Any]) -> str:
     return f"{path}?{urlencode(given)}" if given else path
 
 
-def _ignore(_body: bytes) -> Object:
-    return {}
-
-
-def _document(body: bytes, wire: Wire, loads: _Loads) -> Object:
+def _document(body: bytes, wire: Wire) -> Object:
     try:
-        document = loads(body)
+        document = orjson.loads(body)
     except orjson.JSONDecodeError as error:
         raise Disconnected(f"{wire.address}: the response is not JSON ({error}): is this an API server?") from error
     return document  # type: ignore[no-any-return]

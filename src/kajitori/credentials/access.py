@@ -22,9 +22,7 @@ _MANY_CONNECTIONS = 64
 that a pod costs a fifth less than over 8 connections."""
 
 
-def client_of(
-    options: ComponentOptions, identity: str, clock: Clock, *, acts: bool = False, needs_managers: bool = True
-) -> HttpClient:
+def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: bool = False) -> HttpClient:
     """The client for a component; `identity` names a file of `app.prepare`. Raises CommandError.
 
     With `acts`, that identity only watches and requests tokens; everything else is done as the service accounts.
@@ -34,7 +32,7 @@ def client_of(
     )
     access = access_of(options, identity)
     batches = bool(access.socket) and (acts or identity in (SCHEDULER, SIMULATOR))
-    return HttpClient(access, clock, _agent(identity), many, acts=acts, batches=batches, needs_managers=needs_managers)
+    return HttpClient(access, clock, _agent(identity), many, acts=acts, batches=batches)
 
 
 def _agent(identity: str) -> str:

@@ -5,7 +5,6 @@ import os
 import signal
 
 from kajitori.host.processes import NOTIFY
-from kajitori.kit.gc_pauses import give_back_memory
 
 _PR_SET_PDEATHSIG = 1
 
@@ -31,4 +30,3 @@ def notify_ready() -> None:
     if descriptor := os.environ.pop(NOTIFY, None):
         os.write(int(descriptor), b"ready\n")
         os.close(int(descriptor))
-        give_back_memory()  # the start has freed megabytes

@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 from kajitori.datadir.failure import one_line
 from kajitori.datadir.layout import Layout
-from kajitori.kit.interpreter import importing
 from kajitori.supervisor.forking import Launch, Process, can_fork, fork_command
 
 SHARED = (
@@ -51,9 +50,8 @@ class Started(NamedTuple):
 def import_shared() -> None:
     """A module that cannot be imported is left to the components, which report it in their own logs."""
     try:
-        with importing():
-            for name in SHARED:
-                importlib.import_module(name)
+        for name in SHARED:
+            importlib.import_module(name)
     except ImportError as error:
         logger.warning("the components cannot share their modules: %s", error)
     finally:

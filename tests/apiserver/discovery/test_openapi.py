@@ -7,7 +7,7 @@ from kajitori.api.registry import Registry
 from kajitori.apiserver.discovery.openapi import PROTOBUF, OpenApi, chosen
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
-from kajitori.apiserver.requests.types import Headers, Request, RequestContext
+from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.kit.clock import VirtualClock
 
 APPS = "/openapi/v3/apis/apps/v1"
@@ -21,7 +21,7 @@ def openapi() -> OpenApi:
 
 def ask(openapi: OpenApi, path: str, method: str = "GET", **headers: str) -> tuple[Response, dict[str, str]]:
     path, _, query = path.partition("?")
-    lines = Headers({name.replace("_", "-"): value for name, value in headers.items()})
+    lines = {name.replace("_", "-"): value for name, value in headers.items()}
     context = RequestContext(Request(method, path, Query(query), lines, b""))
     response = openapi.respond(context)()
     assert response is not None
@@ -106,7 +106,7 @@ def test_unknown_v3_document_returns_an_empty_404(openapi: OpenApi, path: str) -
 
 
 def test_version_2_has_no_paths_below_it(openapi: OpenApi) -> None:
-    context = RequestContext(Request("GET", "/openapi/v2/", Query(), Headers(), b""))
+    context = RequestContext(Request("GET", "/openapi/v2/", Query(), {}, b""))
     assert openapi.respond(context)() is None
 
 

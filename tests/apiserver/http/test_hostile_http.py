@@ -9,7 +9,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kajitori.apiserver.http import encoding
-from kajitori.apiserver.http.head_cache import RepeatedHeads
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.protocol import HttpConnection
 from kajitori.apiserver.http.sink import SharedChunk
@@ -66,7 +65,6 @@ class Server:
         self.clock, self.limits = VirtualClock(), LIMITS
         self.date, self.shared_chunk = encoding.DateHeader(self.clock.now), SharedChunk()
         self.budget = MemoryBudget(self.clock)
-        self.heads = RepeatedHeads(4)
         self.requests = []
 
     async def application(self, request):

@@ -1,4 +1,4 @@
-"""A status update shares the stored spec, and a pending pod is not decoded again. No client can tell."""
+"""A status update shares the stored spec. No client can tell."""
 
 from copy import deepcopy
 
@@ -8,7 +8,6 @@ import pytest
 from kajitori.api.kinds.core import POD
 from kajitori.api.registry import BUILTIN
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation
-from kajitori.apiserver.watch_cache import pending_pods
 from tests.support.apiserver.secured_server import DEPLOYMENT, within
 
 PODS = "/api/v1/namespaces/other/pods"
@@ -16,11 +15,6 @@ STATUS = f"{PODS}/p/status"
 POLICIES = "/apis/admissionregistration.k8s.io/v1"
 MERGE, STRATEGIC = "application/merge-patch+json", "application/strategic-merge-patch+json"
 CONTAINERS = [{"name": "c", "image": "other"}]
-
-
-def kept(world, name="p"):
-    entry = world.server.cache.kind(POD).get(f"other/{name}")
-    return world.server.cache.pending_pods.get(entry)
 
 
 async def stored(world, name="p"):
@@ -38,7 +32,7 @@ def test_kinds_that_say_so_default_and_validate_without_their_status(resource):
     assert resource.revalidate(obj, {**obj, "spec": {}}) == []
 
 
-def test_no_request_mutates_the_cached_pod(tmp_path):
+def test_a_status_update_keeps_the_stored_spec(tmp_path):
     ready = {"conditions": [{"type": "Ready", "status": "True"}], "podIPs": [{"ip": "10.0.0.1"}]}
     patches = [
         ({"status": ready}, 200),
@@ -52,13 +46,12 @@ def test_no_request_mutates_the_cached_pod(tmp_path):
 
     async def scenario(world):
         before = await stored(world)
-        assert kept(world) == before
         for media in (MERGE, STRATEGIC):
             for patch, code in patches:
                 response = await world.ask("root", "PATCH", f"{STATUS}?dryRun=All", patch, content_type=media)
                 assert response.status == code, (patch, response.body)
                 assert code != 200 or orjson.loads(response.body)["spec"] == before["spec"]
-                assert kept(world) == before
+                assert await stored(world) == before
 
     within(tmp_path, scenario)
 
@@ -97,23 +90,6 @@ def test_the_defaults_after_a_policy_leave_the_stored_spec_alone(tmp_path):
         await world.ask("root", "PATCH", f"{PODS}/q/status", {"status": {"reason": "r"}}, patch=True)
         pod = await stored(world, "q")
         assert (pod["spec"]["overhead"], pod["status"]["reason"]) == ({"cpu": "123u"}, "r")
-
-    within(tmp_path, scenario)
-
-
-def test_only_the_newest_state_of_a_few_pending_pods_is_cached(tmp_path, monkeypatch):
-    monkeypatch.setattr(pending_pods, "PODS_MAX", 2)
-
-    async def scenario(world):
-        await world.make(f"{PODS}/p/binding", {"metadata": {"name": "p"}, "target": {"name": "node-2"}})
-        assert await stored(world) == kept(world)
-        await world.ask("root", "PATCH", STATUS, {"status": {"phase": "Running"}}, patch=True)
-        assert (await stored(world))["spec"]["nodeName"] == "node-2" and kept(world) is None
-        large = {"annotations": {"a": "x" * pending_pods.BYTES_MAX}}
-        for name, more in (("a", {}), ("b", {}), ("c", {}), ("large", large)):
-            await world.make(PODS, {"metadata": {"name": name, **more}, "spec": {"containers": CONTAINERS}})
-        await world.clock.settle()
-        assert [name for name in ("a", "b", "c", "large") if kept(world, name)] == ["b", "c"]
 
     within(tmp_path, scenario)
 

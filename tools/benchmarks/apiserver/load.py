@@ -75,7 +75,7 @@ class Load:
 
     async def all(self) -> AsyncIterator[Rate]:
         """Run all measurements, in an order in which each finds the objects that it needs."""
-        await self._prepare()
+        await self.prepare()
         for workload in everyday.WORKLOADS:
             requests = workload.requests(self._target, everyday.OBJECTS)
             creates = workload.method == "POST"
@@ -86,13 +86,13 @@ class Load:
         await self._create("create Pods", _PODS, pod, PODS - await held(self._target, _PODS))
         yield await self._work(f"list all {PODS:,} Pods", self._reads(f"{_PODS}?resourceVersion=0"), "MB/s", 2)
         yield await self._work("list 500 Pods", self._reads(f"{_PODS}?limit=500"), "MB/s", 2)
-        yield await self._fan_out(200, 300)
+        yield await self.fan_out(200, 300)
         yield await self._create("create 5,000 Nodes", _NODES, node, 5_000)
 
     def resident_mb(self) -> float | None:
         return resident_mb(self._pid) if self._pid is not None else None
 
-    async def _prepare(self) -> None:
+    async def prepare(self) -> None:
         """Create the objects that the measurements read and update."""
         account = f"{NAMESPACE}/serviceaccounts", {"metadata": {"name": "default"}}
         one = _MAPS, {**configmap(0), "metadata": {"name": "one"}}
@@ -132,7 +132,7 @@ class Load:
     def _cost(self) -> "_Cost":
         return _Cost(self._pid)
 
-    async def _fan_out(self, watchers: int, events: int) -> Rate:
+    async def fan_out(self, watchers: int, events: int) -> Rate:
         """Send every event to every watcher. The delay is the time from the create's response to the receipt."""
         since = orjson.loads(await fetch(self._target, "GET", f"{_MAPS}?limit=1"))["metadata"]["resourceVersion"]
         audience = Audience(watchers, events)

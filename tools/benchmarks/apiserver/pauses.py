@@ -25,7 +25,7 @@ from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.http.tls import server_context
 from kajitori.apiserver.server import ApiServer
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.gc_pauses import short_collections
+from kajitori.kit.gc_pauses import logged_collections
 from tools.benchmarks.apiserver.reads import token_of_user
 from tools.benchmarks.apiserver.writes import NAMESPACE, running
 
@@ -122,7 +122,7 @@ async def _fill(server: ApiServer, megabytes: int) -> None:
 
 async def _measure(definitions: int, megabytes: int, rounds: int) -> None:
     loop, clock = asyncio.get_running_loop(), SystemClock()
-    with tempfile.TemporaryDirectory() as directory, short_collections(clock, loop.call_soon_threadsafe):
+    with tempfile.TemporaryDirectory() as directory, logged_collections(loop.call_soon_threadsafe):
         async with running(Path(directory)) as server:
             keys = Path(directory) / "pki"
             http = HttpServer(server._pipeline, clock)

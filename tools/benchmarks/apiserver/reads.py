@@ -18,7 +18,6 @@ import uvloop
 
 from kajitori.api.kinds import core
 from kajitori.apiserver.http import encoding
-from kajitori.apiserver.http.head_cache import RepeatedHeads
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.partial_request import Incoming
 from kajitori.apiserver.http.protocol import Application, HttpConnection
@@ -26,7 +25,7 @@ from kajitori.apiserver.http.sink import SharedChunk
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.interfaces import Attributes, Credentials
 from kajitori.apiserver.requests.response import Response
-from kajitori.apiserver.requests.types import Headers, Request, RequestContext
+from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.rest import reading
 from kajitori.apiserver.server import ApiServer
 from tools.benchmarks.apiserver.writes import NAMESPACE, ROUNDS, USER, Stages, at_once, running
@@ -37,8 +36,12 @@ TARGET = f"/api/v1/namespaces/{NAMESPACE}/configmaps/one"
 class _Discard(asyncio.Transport):
     """A transport that accepts all data and sends none."""
 
+    def __init__(self) -> None:
+        super().__init__()
+        self.written = asyncio.Event()
+
     def write(self, data: Any) -> None:
-        pass
+        self.written.set()
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
         pass
@@ -52,7 +55,7 @@ class _Server:
 
     def __init__(self, server: ApiServer) -> None:
         self.application: Application = server._pipeline
-        self.clock, self.limits, self.heads = server.clock, Limits(), RepeatedHeads(1)
+        self.clock, self.limits = server.clock, Limits()
         self.budget = server.backend.budget
         self.date, self.shared_chunk = encoding.DateHeader(server.clock.now), SharedChunk()
 
@@ -68,19 +71,14 @@ def _request(token: str) -> bytes:
     return f"GET {TARGET} HTTP/1.1\r\n{lines}\r\n".encode()
 
 
-def one_by_one(server: ApiServer, data: bytes, token: str, count: int, stages: Stages) -> None:
+def one_by_one(server: ApiServer, token: str, count: int, stages: Stages) -> None:
     """Run the steps of a response one after the other."""
-    first = Incoming()
-    first.method, first.body = "GET", []
-    first.headers = Headers({"authorization": f"Bearer {token}", "accept": "application/json"})
-    known = RepeatedHeads(1)
-    known.learn(data, first)
+    headers = {"authorization": f"Bearer {token}", "accept": "application/json"}
+    incoming = Incoming(headers, TARGET.encode(), method="GET")
     connection = HttpConnection(_Server(server))
     extension, flow_control, date = server.extension, server._flow, encoding.DateHeader(server.clock.now)
     credentials = Credentials(None, token)
     for _ in range(count):
-        incoming = stages("the head, compared", known.match, data, len(data))
-        assert incoming is not None
         request = stages("the request", incoming.request, None, connection)
         info = stages("what is asked for", request_info, request.method, request.path, request.query)
         user = stages("who asks", extension.authenticator.known, credentials)
@@ -93,7 +91,7 @@ def one_by_one(server: ApiServer, data: bytes, token: str, count: int, stages: S
         context = RequestContext(request, user, attributes, core.CONFIG_MAP)
         response = stages("the object", lambda asked: at_once(reading.get(server.backend, asked)), context)
         stages("metrics", server.metrics.observe, info, core.CONFIG_MAP, response, 0.0)
-        stages("the answer's head", _head, response, date)
+        stages("the response's head", _head, response, date)
     stages.end_round(count)
 
 
@@ -101,14 +99,15 @@ def _head(response: Response, date: encoding.DateHeader) -> bytes:
     return encoding.head(response, date.line(), b"Content-Length: 400\r\n", close=False)
 
 
-def whole(server: ApiServer, data: bytes, count: int) -> float:
+async def whole(server: ApiServer, data: bytes, count: int) -> float:
     """Microseconds of CPU for one request, from its bytes to its response."""
     connection = HttpConnection(_Server(server))
-    connection.connection_made(_Discard())
-    connection.data_received(data)
+    connection.connection_made(transport := _Discard())
     started_ns = time.thread_time_ns()
     for _ in range(count):
         connection.data_received(data)
+        await transport.written.wait()
+        transport.written.clear()
     return (time.thread_time_ns() - started_ns) / count / 1e3
 
 
@@ -135,9 +134,10 @@ async def _measure(count: int) -> None:
             token = await token_of_user(server)
             data, stages = _request(token), Stages()
             await server.extension.authenticator.authenticate(Credentials(None, token))
+            await asyncio.sleep(1)  # while a write of the start is under way, a read would wait for it
             for _ in range(ROUNDS):
-                one_by_one(server, data, token, count, stages)
-            whole_us = min(whole(server, data, count) for _ in range(ROUNDS))
+                one_by_one(server, token, count, stages)
+            whole_us = min([await whole(server, data, count) for _ in range(ROUNDS)])
     for name, spent_us in stages.best_us.items():
         print(f"  {name:32} {spent_us:8.1f} us")
     print(f"  {'together':32} {sum(stages.best_us.values()):8.1f} us")

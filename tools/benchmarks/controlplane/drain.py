@@ -135,7 +135,7 @@ def _running(command: Sequence[str]) -> Iterator["subprocess.Popen[bytes]"]:
             process.kill()
 
 
-def _side(upstream: Path | None, case: Case, scale: float) -> Result:
+def run_side(upstream: Path | None, case: Case, scale: float) -> Result:
     starting: AbstractContextManager[ControlPlane] = (
         control_planes.upstream(upstream, schedules=False, controls=False) if upstream else control_planes.own_server()
     )
@@ -177,7 +177,7 @@ def main() -> None:
     print(f"| {' | '.join(header)} |\n|---|{'--:|' * (len(header) - 1)}", flush=True)
     for name in arguments.case or CASES:
         case = CASES[name]
-        rounds = [[_side(side, case, arguments.scale) for side in sides] for _ in range(arguments.rounds)]
+        rounds = [[run_side(side, case, arguments.scale) for side in sides] for _ in range(arguments.rounds)]
         cells = [name, *(cell for side in zip(*rounds, strict=True) for cell in _cells(side))]
         if folder:
             ratio = median(ours.pods_per_s / theirs.pods_per_s for ours, theirs in rounds)

@@ -23,7 +23,7 @@ from pathlib import Path
 import uvloop
 
 from kajitori.datadir.layout import Layout
-from kajitori.kit.gc_pauses import LOGGED_FROM_S, PAUSE_MESSAGE, THOROUGH_AFTER_S
+from kajitori.kit.gc_pauses import LOGGED_FROM_S, PAUSE_MESSAGE
 from tools.benchmarks.controlplane.scale_load import REPLICAS, Load, load_on, say
 from tools.benchmarks.controlplane.workloads import end
 from tools.harness import control_planes
@@ -35,7 +35,6 @@ COMPONENTS = ("apiserver", "controllers", "simulator")
 PODS_PER_NODE_MAX = 100
 PREPARED_WITHIN_S = 600.0
 RECOVERED_WITHIN_S = 120.0
-SEARCHED_WITHIN_S = 10.0
 _PAUSE = re.compile(PAUSE_MESSAGE.replace("%.0f", r"(\d+)"))
 
 
@@ -119,9 +118,6 @@ async def measure_own(cluster: Cluster, target: Target, options: argparse.Namesp
             for name in ("apiserver", "controllers"):
                 peaks[name] = peak_mb(pids[name])
                 await restart(load, name, pids[name], watching, options.observe)
-            if options.observe:
-                say("waiting for the restarted controllers to make a full garbage collection")
-                await asyncio.sleep(THOROUGH_AFTER_S + SEARCHED_WITHIN_S - options.observe)
         finally:
             await end([watching])
     peaks = {name: max(peaks.get(name, 0), peak_mb(cluster.pid_of(name))) for name in COMPONENTS}

@@ -12,19 +12,19 @@ from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.gc_pauses import short_collections
+from kajitori.kit.gc_pauses import logged_collections
 from kajitori.sim.nodes import WORKERS_OF_PROCESS, SimConfig, SimulatedNodes
 
 
 async def simulate(kubeconfig: Path, nodes: int) -> None:
     clock = SystemClock()
     settings = TransportSettings(connections=64)
-    client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=settings, needs_managers=False)
+    client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=settings)
     cache = Cache(client, clock, trim=Compactor())
     simulated = SimulatedNodes(
         SimConfig(nodes=nodes, workers=WORKERS_OF_PROCESS, owns_cache=True), client, cache, clock
     )
-    with short_collections(clock, asyncio.get_running_loop().call_soon_threadsafe):
+    with logged_collections(asyncio.get_running_loop().call_soon_threadsafe):
         await asyncio.gather(cache.run(), simulated.run())
 
 

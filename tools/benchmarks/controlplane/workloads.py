@@ -27,7 +27,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.controllers.run import ControllerManager
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.gc_pauses import short_collections
+from kajitori.kit.gc_pauses import logged_collections
 from kajitori.scheduler.scheduler import Scheduler
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.testing.cluster import ControlPlane
@@ -128,7 +128,7 @@ async def cluster(pods: int) -> AsyncIterator[Cluster]:
     """Run a cluster with nodes for this many pods; for 0 pods it has no scheduler either."""
     clock = SystemClock()
     async with AsyncExitStack() as stack:
-        stack.enter_context(short_collections(clock, asyncio.get_running_loop().call_soon_threadsafe))
+        stack.enter_context(logged_collections(asyncio.get_running_loop().call_soon_threadsafe))
         plane = await stack.enter_async_context(ControlPlane(clock))
         manager = ControllerManager(plane.client, clock)
         made = Cluster(plane, manager.cache)

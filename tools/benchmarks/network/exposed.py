@@ -28,7 +28,7 @@ from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, ObjectList, WatchEvent, WatchEventType
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.gc_pauses import short_collections
+from kajitori.kit.gc_pauses import logged_collections
 from kajitori.network.envoy.resources.certificates import self_signed
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.gateway.controller import GatewayConfig, Gateways
@@ -199,7 +199,7 @@ def main() -> None:
             with (
                 tempfile.TemporaryDirectory() as name,
                 asyncio.Runner() as runner,
-                short_collections(SystemClock(), runner.get_loop().call_soon_threadsafe),  # as the node agent does
+                logged_collections(runner.get_loop().call_soon_threadsafe),  # as the node agent does
             ):
                 runner.run(measure(count, shape, Path(name)))
 

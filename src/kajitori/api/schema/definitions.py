@@ -14,7 +14,6 @@ import orjson
 
 from kajitori.api.meta import Object
 from kajitori.api.schema.schema_files import BRIEF, DIRECTORY, DOCUMENTED, original, without_descriptions
-from kajitori.kit.kept_json import PackedTable
 
 _REFERENCE = "#/$defs/"
 
@@ -34,7 +33,7 @@ def definitions() -> Mapping[str, Object]:
         document = orjson.loads(brief.read_bytes())
     else:
         document = without_descriptions({"$defs": documented_definitions()})
-    return PackedTable(document["$defs"])
+    return dict(document["$defs"])
 
 
 @lru_cache(maxsize=1)
@@ -49,7 +48,7 @@ def go_shapes() -> Mapping[str, dict[str, Any]]:
     - `always`: field -> the value written when it is absent (no omitempty, or a struct);
     - `omitzero`: struct fields that are left out when they are empty.
     """
-    return PackedTable(orjson.loads(Path(__file__).with_name("go_shapes.json").read_bytes()))
+    return dict(orjson.loads(Path(__file__).with_name("go_shapes.json").read_bytes()))
 
 
 def reference(schema: Object) -> str:

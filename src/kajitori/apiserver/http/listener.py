@@ -9,7 +9,6 @@ from weakref import WeakSet
 
 from kajitori.apiserver.http import encoding
 from kajitori.apiserver.http.handover import Handover
-from kajitori.apiserver.http.head_cache import RepeatedHeads
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.local_connection import CAs, LocalConnection
 from kajitori.apiserver.http.protocol import Application, HttpConnection
@@ -17,9 +16,6 @@ from kajitori.apiserver.http.sink import SharedChunk
 from kajitori.apiserver.http.sockets import BACKLOG, own_socket
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.kit.clock import Clock
-
-_HEADS_SHARED = 512
-"""Heads that are kept for all connections without a client certificate."""
 
 
 class HttpServer:
@@ -35,7 +31,6 @@ class HttpServer:
         self.date = encoding.DateHeader(clock.now)
         self.shared_chunk = SharedChunk()
         self.draining = False
-        self.heads = RepeatedHeads(_HEADS_SHARED)
         self.user_headers: tuple[str, ...] = ("impersonate-",)
         self._connections: set[HttpConnection] = set()
         self._listener: asyncio.AbstractServer | Handover | None = None
@@ -45,11 +40,6 @@ class HttpServer:
         self._shaking: WeakSet[HttpConnection] = WeakSet()
         """Connections whose handshake has not ended. The set is weak: a connection whose handshake fails is simply
         freed."""
-
-    def name_users_by(self, prefixes: tuple[str, ...]) -> None:
-        """Changes `user_headers`."""
-        self.user_headers = prefixes
-        self.heads.forget()  # their senders were found by the earlier prefixes
 
     async def start(self, host: str | Sequence[str], port: int, tls: ssl.SSLContext | None = None) -> int:
         """Listens on the address; port 0 chooses a free port. Returns the port. Raises OSError if the address is

@@ -55,7 +55,7 @@ class LocalConnection(HttpConnection):
             self._reject(400, f"the greeting is not accepted ({error}): connect over TLS")
             return
         self._address = greeting.address
-        self._identify(self._chain[0])
+        self._certificate = self._chain[0]
         self.write(_WELCOME)
 
     @property

@@ -1,23 +1,25 @@
 """A request whose bytes are still arriving."""
 
+from dataclasses import dataclass, field
 from urllib.parse import unquote
 
 from kajitori.apiserver.requests.query import Query
-from kajitori.apiserver.requests.types import Connection, Headers, Request
+from kajitori.apiserver.requests.types import Connection, Request
 
 
+@dataclass(slots=True)
 class Incoming:
-    """The defaults are class attributes, so that a repeated request sets only what differs."""
+    """The parts of a request that the parser has reported so far."""
 
-    headers: Headers
-    target = b""
-    header_bytes = 0
-    body: list[bytes]
-    body_bytes = 0
-    method = ""
-    version = "1.1"
-    keep_alive = True
-    arrived_bytes = -1
+    headers: dict[str, str] = field(default_factory=dict)
+    target: bytes = b""
+    header_bytes: int = 0
+    body: list[bytes] = field(default_factory=list)
+    body_bytes: int = 0
+    method: str = ""
+    version: str = "1.1"
+    keep_alive: bool = True
+    arrived_bytes: int = -1
     """Bytes that arrived after the piece in which the request began. The parser cannot count them: it reports a
     header's value only when it is complete."""
 

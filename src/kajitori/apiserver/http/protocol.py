@@ -3,14 +3,13 @@
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
+from functools import partial
 from typing import Any, Protocol, cast
 
 import httptools
 
 from kajitori.apiserver.http import encoding
-from kajitori.apiserver.http.eager_start import carry_on
-from kajitori.apiserver.http.head_cache import RepeatedHeads
 from kajitori.apiserver.http.outgoing import TRANSPORT_BYTES, Outgoing
 from kajitori.apiserver.http.partial_request import Incoming
 from kajitori.apiserver.http.request_reader import RequestReader, RequestRules
@@ -24,9 +23,6 @@ from kajitori.kit.clock import Clock, Timer
 
 log = logging.getLogger(__name__)
 
-_HEADS_OF_ONE = 4
-"""Heads that are kept for a connection with a client certificate."""
-
 Application = Callable[[Request], Coroutine[Any, Any, Response]]
 """Answers every request; raises only when the connection should be dropped."""
 
@@ -39,8 +35,6 @@ class Connections(RequestRules, Protocol):
     budget: MemoryBudget
     date: encoding.DateHeader
     shared_chunk: SharedChunk
-    heads: RepeatedHeads
-    """All connections without a client certificate share them."""
     draining: bool
 
     def opened(self, connection: "HttpConnection") -> bool: ...
@@ -61,7 +55,6 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport = None  # type: ignore[assignment]  # set by connection_made
         self._out: Outgoing = None  # type: ignore[assignment]  # set by connection_made
-        self._heads = server.heads
         self._ready: deque[tuple[Incoming, bool]] = deque()
         self._current: Incoming | None = None
         self._task: asyncio.Task[None] | None = None
@@ -98,14 +91,10 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         self._transport.set_write_buffer_limits(high=limits.write_buffer_bytes)
         tls = transport.get_extra_info("ssl_object")
         if tls is not None and (certificate := tls.getpeercert(binary_form=True)):
-            self._identify(certificate)
+            self._certificate = certificate
         if (raw := transport.get_extra_info("socket")) is not None:
             keep_alive(raw)
         self._arm(limits.header_timeout_s)
-
-    def _identify(self, certificate: bytes) -> None:
-        self._certificate = certificate
-        self._heads = RepeatedHeads(_HEADS_OF_ONE)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.lost = True
@@ -136,10 +125,6 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             return
         if self._rejected or self.lost:
             return
-        between = self._incoming is None and self._current is None and not self._ready
-        if between and (again := self._heads.match(data, self._server.limits.body_bytes_max)) is not None:
-            self._begin(again, False)
-            return
         try:
             self._parser.feed_data(data)
         except httptools.HttpParserUpgrade as upgrade:
@@ -153,9 +138,6 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             limits, body = self._server.limits, self._incoming.method != ""
             self._count_arrived(self._incoming, len(data), body)
             self._arm(limits.body_timeout_s if body else limits.header_timeout_s, keep_sooner=True)
-        if between and len(self._arrived) == 1 and self._incoming is None and not self._upgrading:
-            self._heads.learn(data, self._arrived[0])
-        self._arrived.clear()
         self._throttle()
 
     def eof_received(self) -> bool:
@@ -226,7 +208,6 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             return
         self._rejected = True
         self._incoming = None
-        self._arrived.clear()
         self._rejection = encoding.failure(status, reason, message)
         if self._idle:
             self._write_rejection()
@@ -287,23 +268,12 @@ class HttpConnection(RequestReader, asyncio.Protocol):
 
     def _begin(self, incoming: Incoming, upgrade: bool) -> None:
         self._current = incoming
-        coroutine = self._server.application(incoming.request(self._certificate, self))
-        if incoming.method == "GET" and not upgrade:
-            try:
-                yielded = coroutine.send(None)
-            except StopIteration as done:
-                self._respond(done.value)
-                return
-            except Exception:
-                log.exception("a request failed outside its handler")
-                self._transport.abort()
-                return
-            coroutine = carry_on(coroutine, yielded)
-        self._task = self._loop.create_task(self._await_response(coroutine))
+        request = incoming.request(self._certificate, self)
+        self._task = self._loop.create_task(self._await_response(partial(self._server.application, request)))
 
-    async def _await_response(self, coroutine: Coroutine[Any, Any, Response]) -> None:
+    async def _await_response(self, produce: Callable[[], Awaitable[Response]]) -> None:
         try:
-            response = await coroutine
+            response = await produce()
             self._task = None
             self._respond(response)
         except asyncio.CancelledError:
@@ -330,7 +300,9 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             self._start_stream(encoding.gzipped(response) if packs else response, incoming)
             return
         if encoding.wants_gzip(response, incoming.headers.get("accept-encoding", "")):
-            self._task = self._loop.create_task(self._await_response(asyncio.to_thread(encoding.gzipped, response)))
+            self._task = self._loop.create_task(
+                self._await_response(partial(asyncio.to_thread, encoding.gzipped, response))
+            )
             self._response_bytes = len(response.body)
             self._count_memory()
             return

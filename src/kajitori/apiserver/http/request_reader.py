@@ -7,7 +7,6 @@ import httptools
 
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.partial_request import Incoming
-from kajitori.apiserver.requests.types import Headers
 
 
 class RequestRules(Protocol):
@@ -26,7 +25,6 @@ class RequestReader:
         self._rules = rules
         self._parser = httptools.HttpRequestParser(self)
         self._incoming: Incoming | None = None
-        self._arrived: list[Incoming] = []
         self._rejected = False
 
     def _take(self, incoming: Incoming, upgrade: bool) -> None:
@@ -44,9 +42,7 @@ class RequestReader:
     # Called by httptools
 
     def on_message_begin(self) -> None:
-        self._incoming = incoming = Incoming()
-        incoming.headers = Headers()
-        incoming.body = []
+        self._incoming = Incoming()
 
     def on_url(self, url: bytes) -> None:
         incoming = self._incoming
@@ -88,7 +84,6 @@ class RequestReader:
         assert incoming is not None
         if self._rejected:
             return
-        self._arrived.append(incoming)
         upgrade = self._parser.should_upgrade()
         if upgrade and ("transfer-encoding" in incoming.headers or _declared_length(incoming)):
             # llhttp leaves the body to the new protocol, so it would be read as the next request.

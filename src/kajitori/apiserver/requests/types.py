@@ -3,37 +3,15 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 from kajitori.api.resource import Resource
-from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, Credentials, User
+from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, User
 from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.reinvocation import ReinvocationContext
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.trail import Trail
-
-
-class Headers(dict[str, str]):
-    """Header lines by lower-case name. The requests of one connection that bring the same lines share one object, never
-    changed, and with it who the pipeline has read them to be from."""
-
-    __slots__ = ("sender",)
-
-    sender: "Sender | None"
-
-    def __init__(self, lines: Mapping[str, str] | None = None) -> None:
-        super().__init__(lines or {})
-        self.sender = None
-
-
-class Sender(NamedTuple):
-    """The sender according to a request's header and its connection, not yet verified."""
-
-    credentials: Credentials
-    impersonates: bool
-    names_user: bool
-    """Whether there are headers in which an authenticating proxy names a user, whether or not they are trusted."""
 
 
 class Connection(Protocol):

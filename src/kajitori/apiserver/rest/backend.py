@@ -92,19 +92,10 @@ def stored_bytes(resource: Resource, obj: Object) -> bytes:
     return encode(resource, obj)
 
 
-async def put(
-    backend: Backend, resource: Resource, key: Key, value: bytes, obj: Object, expect: Revision, origin: Origin | None
-) -> Revision:
-    """Store the bytes of an object, which must not change any more. Returns the new revision. Raises storage's
-    Conflict."""
-    if resource.stored_as is None and resource.schema is None:  # otherwise the stored document may be another one
-        backend.cache.expect(key, value, {"kind": resource.kind, "apiVersion": resource.api_version, **obj})
-    try:
-        note = backend.notes.of(origin) if backend.notes is not None else b""
-        return await backend.storage.commit(Put(key, value, note), expect)
-    except BaseException:
-        backend.cache.pending_writes.pop(key, None)
-        raise
+async def put(backend: Backend, key: Key, value: bytes, expect: Revision, origin: Origin | None) -> Revision:
+    """Store the bytes of an object. Returns the new revision. Raises storage's Conflict."""
+    note = backend.notes.of(origin) if backend.notes is not None else b""
+    return await backend.storage.commit(Put(key, value, note), expect)
 
 
 async def remove(backend: Backend, key: Key, expect: Revision, origin: Origin | None) -> Revision:
@@ -123,13 +114,13 @@ def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) ->
     return orjson.dumps(in_version(resource, orjson.loads(with_revision(value, revision))))
 
 
-def cached(backend: Backend, resource: Resource, namespace: str, name: str, *, shared: bool = False) -> Current | None:
-    """From memory, possibly a moment old. With `shared`, `decoded` may be an object that nobody may change."""
+def cached(backend: Backend, resource: Resource, namespace: str, name: str) -> Current | None:
+    """From memory, possibly a moment old."""
     key = f"{namespace}/{name}" if resource.namespaced else name
     entry = backend.cache.kind(resource).get(key)
     if entry is None:
         return None
-    return Current(entry.body, entry.revision, None, backend.cache.pending_pods.get(entry) if shared else None)
+    return Current(entry.body, entry.revision)
 
 
 async def newest(backend: Backend, resource: Resource, namespace: str, name: str) -> Current | None:

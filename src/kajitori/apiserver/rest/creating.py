@@ -67,7 +67,7 @@ async def _create_copy(backend: Backend, resource: Resource, context: RequestCon
     async def stored(name: str) -> bytes:
         copy["metadata"]["name"] = name
         value = original.value(name, uid, now)
-        revision = await _commit(backend, resource, namespace, name, value, copy, context.origin())
+        revision = await _commit(backend, resource, namespace, name, value, context.origin())
         return shown_bytes(resource, value, revision, copy)
 
     return await _under_free_name(backend, resource, base, name, stored)
@@ -233,11 +233,11 @@ async def _under_free_name(
 
 
 async def _commit(
-    backend: Backend, resource: Resource, namespace: str, name: str, value: bytes, obj: Object, origin: Origin | None
+    backend: Backend, resource: Resource, namespace: str, name: str, value: bytes, origin: Origin | None
 ) -> int:
     """The revision of the new record. Raises AlreadyExists."""
     try:
-        return await put(backend, resource, key_in_store(resource, namespace, name), value, obj, ABSENT, origin)
+        return await put(backend, key_in_store(resource, namespace, name), value, ABSENT, origin)
     except Conflict as conflict:
         raise _taken(resource, name, conflict.current) from None
 
@@ -263,7 +263,7 @@ async def store(backend: Backend, resource: Resource, obj: Object, write: WriteC
                 await conversion.shown_value(resource, value, 0) if converts else shown_bytes(resource, value, 0, obj)
             )
             return shown.replace(b'"resourceVersion":"0",', b"", 1)
-        revision = await _commit(backend, resource, namespace, metadata["name"], value, obj, write.origin)
+        revision = await _commit(backend, resource, namespace, metadata["name"], value, write.origin)
         committed = True
     finally:
         if not committed:

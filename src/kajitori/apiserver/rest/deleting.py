@@ -170,7 +170,7 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
     if with_revision(value, current.revision) == current.body or write.dry_run:
         await confirm(backend, resource, deletion.namespace, deletion.name, current.revision)
         return await shown(current.revision)
-    revision = await put(backend, resource, key, value, marked, current.revision, write.origin)
+    revision = await put(backend, key, value, current.revision, write.origin)
     for hook in hooks:
         hook.after_update(marked, old)
     return await shown(revision)

@@ -116,14 +116,14 @@ class ObjectStore:
         origin: Origin | None,
         copies: bool = False,
     ) -> bytes:
-        current, fresh = cached(self._backend, resource, namespace, name, shared=copies), False
+        current, fresh = cached(self._backend, resource, namespace, name), False
         write = WriteContext(SERVER, origin=origin)
         for _ in range(updating.PATCH_ATTEMPTS):
             if current is None and not fresh:
                 current, fresh = await newest(self._backend, resource, namespace, name), True
             if current is None:
                 raise not_found(resource, name)
-            old = current.decoded or current.decode(resource)
+            old = current.decode(resource)
             try:
                 new = change(old if copies else current.decode(resource))
             except StatusError:

@@ -109,8 +109,7 @@ async def change_object(
     """The response's bytes. The first attempt takes the cached state, and the store's own follows when that is
     stale."""
     namespace = context.namespace if resource.namespaced else ""
-    is_shared = change.copies and shares_spec(resource, change.subresource)
-    current, fresh = current or cached(backend, resource, namespace, context.name, shared=is_shared), False
+    current, fresh = current or cached(backend, resource, namespace, context.name), False
     for _ in range(PATCH_ATTEMPTS):
         if current is None:
             current, fresh = await newest(backend, resource, namespace, context.name), True
@@ -239,7 +238,7 @@ async def commit(
             revision = await remove(backend, key, current.revision, write.origin)
             gone = True
         else:
-            revision = await put(backend, resource, key, value, new, current.revision, write.origin)
+            revision = await put(backend, key, value, current.revision, write.origin)
             gone = False
         committed = True
     finally:

@@ -22,7 +22,6 @@ from typing import Protocol
 
 from kajitori.api.errors import Timeout
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.store.documents import ROOT, prefix_of, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line, Outboxes, WatchGroup
@@ -30,7 +29,6 @@ from kajitori.apiserver.watch_cache.dispatch import Outbox
 from kajitori.apiserver.watch_cache.entry import CachedEvent
 from kajitori.apiserver.watch_cache.events_before_start import EarlierEvents
 from kajitori.apiserver.watch_cache.kind_cache import KindCache
-from kajitori.apiserver.watch_cache.pending_pods import PendingPods
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
@@ -42,9 +40,6 @@ FRESH_WAIT_S = 3.0
 """How long a read waits for the cache to reach a revision (upstream's limit)."""
 BOOKMARK_S = 60.0
 PAGE = 5000
-PENDING_WRITES_MAX = 10_000
-"""Writes that are remembered until the watch shows them. The limit is reached only if the store accepts writes while
-its watch is stalled; further writes are then decoded from their events."""
 
 
 class Recorder(Protocol):
@@ -75,17 +70,8 @@ class WatchCache:
         self._earlier = EarlierEvents(storage, clock)
         self._outboxes = Outboxes(Outbox(clock), Outbox(clock))
         self.revision = 0
-        self.pending_writes: dict[str, tuple[bytes, Object]] = {}
-        """This server's writes that the watch has not shown yet, by key: their bytes, and the objects that they mean,
-        so that nobody decodes them. The server's parts share the objects, which must not change any more."""
-        self.pending_pods = PendingPods()
         self.on_change: Callable[[], None] = lambda: None
         self.recorder: Recorder | None = None
-
-    def expect(self, key: str, value: bytes, document: Object) -> None:
-        """Remember a write that is about to begin."""
-        if len(self.pending_writes) < PENDING_WRITES_MAX:
-            self.pending_writes[key] = value, document
 
     async def start(self) -> None:
         """Reads the store page by page, so that its objects are never in memory twice."""
@@ -195,23 +181,12 @@ class WatchCache:
     def _apply(self, kind: KindCache, key: str, record: Record | None, revision: int) -> None:
         """Reads see a change at once. Watchers get it in the next turn of the event loop, together with all others that
         have arrived: the client that wrote gets its response before hundreds of watchers get the event."""
-        document = self._written(record) if record is not None else None
-        event = kind.apply(key, record, revision, self._clock.monotonic(), document)
+        event = kind.apply(key, record, revision, self._clock.monotonic())
         if event is None:
             return
-        if kind.resource is POD:
-            self.pending_pods.follow(event, document)
         if not self._undelivered:
             asyncio.get_running_loop().call_soon(self.deliver)
         self._undelivered.append((kind, event))
-
-    def _written(self, record: Record) -> Object | None:
-        """The decoded record, if it was written here just now."""
-        value, document = self.pending_writes.get(record.key, (b"", {}))
-        if value != record.value:
-            return None
-        del self.pending_writes[record.key]
-        return {**document, "metadata": {**document["metadata"], "resourceVersion": str(record.modified)}}
 
     def deliver(self) -> None:
         """Sends all known changes to the watchers at once. This must precede a bookmark, which promises that they have
@@ -224,7 +199,6 @@ class WatchCache:
         """The cache is too far behind to follow the watch: reads everything and applies the differences."""
         records, revision = await self._everything()
         self.deliver()
-        self.pending_writes.clear()
         seen: dict[KindCache, set[str]] = {kind: set() for kind in self._kinds.values()}
         for kind in self._kinds.values():
             kind.forget_history(revision)

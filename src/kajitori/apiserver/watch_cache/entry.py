@@ -42,14 +42,12 @@ class Entry:
         self._values: tuple[str, ...] = ()
         self._object: Object | None = None
 
-    def index(self, resource: Resource | None, document: Object | None = None) -> Object | None:
-        """Reads labels and selectable fields. `document` is the decoded object, if the caller has it. Returns it, or
-        what had to be decoded; neither is kept."""
+    def index(self, resource: Resource | None) -> Object | None:
+        """Reads labels and selectable fields. Returns the object if it had to be decoded for that; it is not kept."""
         readers = resource.selectable_fields if resource is not None else {}
         if not readers and _LABELS not in self.body:
-            return document
-        if document is None:
-            document = self._object if self._object is not None else self.copy()
+            return None
+        document = self._object if self._object is not None else self.copy()
         if labels := document["metadata"].get("labels"):
             self.labels = _mapping(tuple(labels), tuple(labels.values()))
         if readers:

@@ -168,25 +168,23 @@ class KindCache:
         self.size_bytes += len(entry.body)
         self._order.add(key)
 
-    def _entry(self, key: str, record: Record, document: Object | None = None) -> tuple[Entry, Object | None]:
+    def _entry(self, key: str, record: Record) -> tuple[Entry, Object | None]:
         namespace, _, name = key.rpartition("/")
         entry = Entry(namespace, name, record.value, record.modified)
-        return entry, entry.index(self.resource, document)
+        return entry, entry.index(self.resource)
 
-    def apply(
-        self, key: str, record: Record | None, revision: int, now_s: float, document: Object | None = None
-    ) -> CachedEvent | None:
-        """Applies one change from the store; `record` None is a deletion, and `document` the decoded record, if the
-        caller has it. Subscribers are called at once, watchers by `deliver`."""
+    def apply(self, key: str, record: Record | None, revision: int, now_s: float) -> CachedEvent | None:
+        """Applies one change from the store; `record` None is a deletion. Subscribers are called at once, watchers by
+        `deliver`."""
         previous = self._entries.get(key)
         if record is None:
             if previous is None:
                 return None
-            entry = None
+            entry = document = None
             del self._entries[key]
             self._order.remove(key)
         else:
-            entry, document = self._entry(key, record, document)
+            entry, document = self._entry(key, record)
             self._entries[key] = entry
             self.size_bytes += len(entry.body)
             if previous is None:

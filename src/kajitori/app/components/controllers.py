@@ -66,13 +66,9 @@ def _acts(options: ComponentOptions) -> bool:
     return not options.elsewhere or Flags(options.controllers).flag("use-service-account-credentials", False)
 
 
-def _needs_managers(options: ComponentOptions) -> bool:
-    """No built-in component reads managedFields, but the plugins and extenders of a scheduler's configuration may."""
-    return bool(options.scheduler_config)
-
-
 def _trim(options: ComponentOptions) -> Trim:
-    return Compactor(keeps_managers=_needs_managers(options))
+    """No built-in component reads managedFields, but the plugins and extenders of a scheduler's configuration may."""
+    return Compactor(keeps_managers=bool(options.scheduler_config))
 
 
 async def _notify_when(synced: Awaitable[None]) -> None:
@@ -95,7 +91,7 @@ async def _label_own_node(client: Client, node: str, clock: Clock) -> None:
 async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run the controllers and the scheduler, except those in `--disable`."""
     clock = SystemClock()
-    client = client_of(options, CONTROL_PLANE, clock, acts=_acts(options), needs_managers=_needs_managers(options))
+    client = client_of(options, CONTROL_PLANE, clock, acts=_acts(options))
     services: list[Coroutine[Any, Any, None]] = []
     if "controllers" in options.disable:
         manager = ControllerManager(client, clock, (), trim=_trim(options))
@@ -123,7 +119,7 @@ async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) ->
 async def run_scheduler(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run the scheduler alone, for any Kubernetes cluster."""
     clock = SystemClock()
-    client = client_of(options, SCHEDULER, clock, needs_managers=_needs_managers(options))
+    client = client_of(options, SCHEDULER, clock)
     cache = Cache(client, clock, trim=_trim(options))
     scheduler = Scheduling(cache, clock, options).services(lead)
     await run_until(stopping, cache.run(), *scheduler, _notify_when(cache.synced()))

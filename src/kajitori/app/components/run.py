@@ -16,17 +16,11 @@ from kajitori.host.processes import worker_name
 from kajitori.host.readiness import die_with_parent
 from kajitori.host.worker import this_worker
 from kajitori.kit import log
-from kajitori.kit.clock import SystemClock
-from kajitori.kit.gc_pauses import short_collections
+from kajitori.kit.gc_pauses import logged_collections
 from kajitori.kit.held_modules import hold_modules
-from kajitori.kit.interpreter import importing
 
 Run = Callable[[ComponentOptions, asyncio.Event], Awaitable[None]]
 """Runs a component until the event is set."""
-
-SPARED_BLOCKS = 250_000
-"""About 20 MB of objects, which bounds the garbage that stays in a small component. A search for it writes to every
-object, and so copies the pages that the component shares with the supervisor and the others."""
 
 SWITCH_INTERVAL_S = 0.001
 """How long the datastore's writer waits for the GIL while the event loop is busy; Python's default is 5 ms."""
@@ -66,12 +60,11 @@ def run_component(component: str, options: ComponentOptions) -> None:
         raise CommandError(about_file(error, layout.logs)) from error
     log.set_level(options.log_level or stored_level)
     try:
-        with importing():
-            if component == "node":
-                from kajitori.app.components.node import enter
+        if component == "node":
+            from kajitori.app.components.node import enter
 
-                enter(options)
-            run = _runner(component, layout)
+            enter(options)
+        run = _runner(component, layout)
     except ImportError as error:
         raise CommandError(
             f"{component} needs the Python package {error.name}: install it with `pip install 'kajitori[node]'`"
@@ -126,5 +119,5 @@ async def _until_signal(run: Run, options: ComponentOptions) -> None:
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stopping.set)
-    with short_collections(SystemClock(), loop.call_soon_threadsafe, SPARED_BLOCKS):
+    with logged_collections(loop.call_soon_threadsafe):
         await run(options, stopping)

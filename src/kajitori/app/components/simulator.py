@@ -21,7 +21,7 @@ async def run_simulator(options: ComponentOptions, stopping: asyncio.Event) -> N
     """Run as many nodes as the record says; beside real nodes, the simulated ones are tainted."""
     record = require_record(Layout(options.data_dir))
     clock = SystemClock()
-    client = client_of(options, SIMULATOR, clock, needs_managers=False)
+    client = client_of(options, SIMULATOR, clock)
     cache = Cache(client, clock, trim=Compactor())
     shapes = shapes_of(json.loads(record.node_groups) if record.node_groups else record.simulated_nodes)
     config = SimConfig(nodes=shapes, tainted=record.nodes > 0, workers=WORKERS_OF_PROCESS, owns_cache=True)

@@ -2,7 +2,6 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from functools import lru_cache
 from math import log
 
 import numpy as np
@@ -169,9 +168,6 @@ class PodTopologySpread(Filter, Score):
             keys = ()
         qualified = feasible & _having(keys, cluster.nodes)
         soft = [constraint for constraint in soft if _nodes_having(constraint.term.topology_key, cluster.nodes)]
-        all_named = _nodes_having(HOSTNAME, cluster.nodes) == len(cluster.nodes)
-        if len(soft) == 1 and soft[0].term.topology_key == HOSTNAME and all_named:
-            return _fewest_on_node_best(soft[0], qualified, cluster)
         raw = np.zeros(cluster.nodes.rows)
         for constraint in soft:
             raw += _weighted_counts(pod, constraint, keys, qualified, cluster)
@@ -206,32 +202,6 @@ def _fewest_best(raw: Scores, qualified: Mask) -> Scores | None:
     if not len(among):
         return None
     least, most = among.item(among.argmin()), among.item(among.argmax())
-    scores = _normalized(raw, least, most)
+    scores = np.full(raw.shape, float(SCORE_MAX)) if most == 0 else np.floor(SCORE_MAX * (most + least - raw) / most)
     scores[~qualified] = 0
     return scores
-
-
-def _normalized(raw: Scores, least: float, most: float) -> Scores:
-    return np.full(raw.shape, float(SCORE_MAX)) if most == 0 else np.floor(SCORE_MAX * (most + least - raw) / most)
-
-
-def _fewest_on_node_best(constraint: SpreadConstraint, qualified: Mask, cluster: Cluster) -> Scores | None:
-    """The same result for a single constraint by hostname, computed only for the nodes that have matching pods."""
-    domains = int(np.count_nonzero(qualified))
-    if not domains:
-        return None
-    counts = cluster.counts.matching(constraint.term)
-    rows = (counts.astype(bool) & qualified).nonzero()[0]
-    found = counts[rows]
-    least = found.item(found.argmin()) if len(rows) == domains else 0
-    by_count = _scores_by_count(domains, constraint.max_skew, least, found.item(found.argmax()) if len(rows) else 0)
-    scores: Scores = qualified.astype(np.float64)
-    scores *= by_count.item(0)
-    scores[rows] = by_count[found]
-    return scores
-
-
-@lru_cache(maxsize=64)
-def _scores_by_count(domains: int, max_skew: int, least: int, most: int) -> Scores:
-    raw = np.rint(np.arange(most + 1) * log(domains + 2) + (max_skew - 1))
-    return _normalized(raw, raw.item(least), raw.item(most))

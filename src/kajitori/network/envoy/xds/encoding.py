@@ -15,7 +15,6 @@ from typing import Any
 
 from kajitori.api.protobuf import wire
 from kajitori.api.protobuf.wire import bytes_field, double_field, encoded_varint, number_field
-from kajitori.kit.kept_json import PackedTable
 
 Document = Mapping[str, Any]
 Encoder = Callable[[Any], bytes]
@@ -74,7 +73,7 @@ def decode(kind: str, data: bytes | memoryview) -> dict[str, Any]:
 
 @lru_cache(maxsize=1)
 def _table() -> Mapping[str, dict[str, list[Any]]]:
-    return PackedTable(json.loads(Path(__file__).with_name("types.json").read_text()))
+    return dict(json.loads(Path(__file__).with_name("types.json").read_text()))
 
 
 @cache
