@@ -1,6 +1,8 @@
 """Another server takes over changed CAs and token keys."""
 
 import asyncio
+import fcntl
+import threading
 from collections.abc import Callable
 from pathlib import Path
 
@@ -11,10 +13,13 @@ from kajitori.apiserver.authn import pki_files
 from kajitori.apiserver.authn.rotation import CAS, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
 from kajitori.certificates.ca_followers import WANTED, annotate, fingerprint, lead
+from kajitori.certificates.ca_rotation import CARotation, take_lead
 from kajitori.certificates.ca_transfer import _take_over, install, publish, seal, withdraw
+from kajitori.certificates.rotation_lock import changing_cas
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
+from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
 
 NOW_S = 1_800_000_000.0
@@ -99,6 +104,28 @@ def test_former_follower_can_lead_a_later_rotation(tmp_path: Path) -> None:
             assert not (await plane.client.list(SECRET)).items
 
     asyncio.run(main())
+
+
+def test_a_new_leader_continues_the_stage_that_its_supervisor_is_installing(tmp_path: Path, monkeypatch) -> None:
+    first = _server(tmp_path / "first")
+    layout = Layout(_server(tmp_path / "pki", first).parent)
+    begin, switch, _ = CARotation(first, VirtualClock()).stages()
+    begin.act()
+    install(layout.pki, seal(first))
+    switch.act()
+    waits, flock = threading.Event(), fcntl.flock
+
+    async def main() -> int:
+        async with ControlPlane() as plane:
+            with changing_cas(layout.pki):
+                monkeypatch.setattr(fcntl, "flock", lambda *arguments: (waits.set(), flock(*arguments)))
+                stages = asyncio.ensure_future(take_lead(plane.client, layout, ClusterRecord(), VirtualClock()))
+                stages.add_done_callback(lambda _: waits.set())
+                await asyncio.to_thread(waits.wait)
+                install(layout.pki, seal(first))
+            return len(await stages)
+
+    assert asyncio.run(main()) == 2
 
 
 def test_another_server_resumes_an_interrupted_rotation(tmp_path: Path) -> None:

@@ -12,13 +12,14 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 from kajitori.api.errors import StatusError
 from kajitori.apiserver.authn.rotation import Step, rotations
 from kajitori.apiserver.authn.token_keys import TokenKeys
 from kajitori.certificates.ca_followers import Followers, lead
 from kajitori.certificates.ca_transfer import publish, withdraw
-from kajitori.certificates.rotation_lock import alone
+from kajitori.certificates.rotation_lock import alone, changing_cas
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
@@ -38,6 +39,7 @@ TAKEN_UP_S = CHECK_INTERVAL_S + 2.0
 """The time in which running clients pick up the files of a step."""
 LOCAL_TIMEOUT_S = 120.0
 _POLL_S = 0.5
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,35 +109,51 @@ async def _rotate(layout: Layout, record: ClusterRecord, without: Sequence[str],
 
 
 async def _in_stages(client: Client, layout: Layout, record: ClusterRecord, followers: Followers, clock: Clock) -> None:
-    stages = CARotation(layout.pki, clock).stages()
-    await _patiently(lambda: lead(client, record.node_names), clock)
+    stages = await take_lead(client, layout, record, clock)
     for left, stage in zip(range(len(stages), 0, -1), stages, strict=True):
         progress(f"{4 - left}/3 {stage.title}")
-        stage.act()
-        await _own_parts(layout, clock)
+        await _locked(layout, stage.act)
+        await _reissue_own(layout, clock)
         if record.store == ETCD:
             await until_trusted(layout, clock)
-        await _patiently(lambda: publish(client, layout.pki), clock)
-        servers = await member_names(layout, clock) if record.store == ETCD else ()
+        await _retrying(lambda: publish(client, layout.pki), clock)
+        servers = await _retrying(lambda: member_names(layout, clock), clock) if record.store == ETCD else ()
         await followers.follow(layout.pki, servers)
         await clock.sleep(TAKEN_UP_S)
-    await _patiently(lambda: withdraw(client), clock)
+    await _retrying(lambda: withdraw(client), clock)
 
 
-async def _patiently(ask: Callable[[], Awaitable[None]], clock: Clock) -> None:
-    """Ask the API server until it responds: it may just be taking up other certificates."""
-    told = False
+async def take_lead(client: Client, layout: Layout, record: ClusterRecord, clock: Clock) -> Sequence[_Stage]:
+    """Stop following other servers, and return the stages that are left.
+
+    The supervisor may be installing the CAs of an interrupted rotation at this moment, so the files are read last. To
+    begin again on top of its second stage would add a third CA, which etcd's members cannot verify."""
+    await _retrying(lambda: lead(client, record.node_names), clock)
+    return await _locked(layout, CARotation(layout.pki, clock).stages)
+
+
+async def _locked(layout: Layout, act: Callable[[], T]) -> T:
+    def run() -> T:
+        with changing_cas(layout.pki):
+            return act()
+
+    return await asyncio.to_thread(run)  # the lease is renewed meanwhile
+
+
+async def _retrying(request: Callable[[], Awaitable[T]], clock: Clock) -> T:
+    """Repeat a request until it succeeds: the API server or etcd may be loading new certificates."""
+    reported = False
     while True:
         try:
-            return await ask()
-        except (StatusError, Disconnected) as error:
-            if not told:
-                progress(f"   waiting for the API server ({error})")
-                told = True
+            return await request()
+        except (StatusError, Disconnected, CommandError) as error:
+            if not reported:
+                progress(f"   waiting for the control plane ({error})")
+                reported = True
         await clock.sleep(_POLL_S)
 
 
-async def _own_parts(layout: Layout, clock: Clock) -> None:
+async def _reissue_own(layout: Layout, clock: Clock) -> None:
     """Make the supervisor reissue this machine's certificates, and wait for that."""
     if (supervisor := supervisor_of(layout)) is None:
         raise CommandError("the cluster was stopped: start it with `kajitori up`, then run this again")

@@ -24,6 +24,7 @@ from kajitori.apiserver.authn.pki_files import write_pair, write_secret
 from kajitori.apiserver.authn.rotation import CAS, SHARED_FILES, STORE_CA, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
 from kajitori.certificates.ca_followers import FOLLOWED, annotate, fingerprints, wanted_of
+from kajitori.certificates.rotation_lock import changing_cas
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
@@ -119,8 +120,9 @@ def follow(layout: Layout, record: ClusterRecord, renew: Callable[[], None]) -> 
     """Take another server's CAs if it requests that, renew this machine's certificates, and then report to that server
     that this machine uses them. Returns whether that is all: while the API server does not respond, only the
     certificates are renewed. Raises CommandError."""
-    wanted = _asked(layout, lambda client: _take_over(client, layout, record))
-    renew()
+    with changing_cas(layout.pki):
+        wanted = _asked(layout, lambda client: _take_over(client, layout, record))
+        renew()
     if wanted:
         asyncio.run(until_trusted(layout, SystemClock()))
         return _asked(layout, lambda client: _report(client, layout, record)) is not None

@@ -1,7 +1,10 @@
-"""Lets one server at a time replace the cluster's CAs: two at once would wait for each other forever."""
+"""The locks of a CA rotation: one server leads at a time, and one process of a server changes its CA files."""
 
+import fcntl
 import os
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
 
 from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client
@@ -14,8 +17,8 @@ TIMING = LeaseTiming(duration_s=60, renew_s=45.0, retry_s=2.0)
 
 
 async def alone(client: Client, clock: Clock, server: str, act: Callable[[], Awaitable[None]]) -> None:
-    """Run `act` while no other server does the same. The lease of a command that was killed ends after a minute. Raises
-    CommandError with the name of the other server."""
+    """Run `act` while no other server does the same: two would wait for each other forever. The lease of a command
+    that was killed expires after a minute. Raises CommandError with the name of the other server."""
     holder = f"{server}, pid {os.getpid()}"
     election = LeaderElection(client, clock, name=LEASE_NAME, identity=holder, timing=TIMING)
     try:
@@ -26,3 +29,15 @@ async def alone(client: Client, clock: Clock, server: str, act: Callable[[], Awa
         ) from held
     except LeadershipLost as lost:
         raise CommandError(f"{lost}; run this again to resume") from lost
+
+
+@contextmanager
+def changing_cas(pki: Path) -> Iterator[None]:
+    """Wait until no other process changes the CA files. `rotate-ca` changes them, and so does the supervisor's renewal
+    when it follows another server."""
+    descriptor = os.open(pki, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
