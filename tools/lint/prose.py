@@ -1,10 +1,10 @@
-"""Check comments, docstrings, Markdown files and help texts.
+"""Check Markdown files, help texts, generated settings, comments, docstrings and identifiers.
 
     python -m tools.lint.prose [PATH ...]
 
 In comments and docstrings, it finds sentences without a subject: those that begin with a bare "Who ..." or "What ..."
 clause, and texts that begin with "Of", "By" or "As". Write "The key's owner renews it", not "Who owns the key renews
-it". In Markdown files and help texts, it finds the terms that `tools/lint/terminology.py` replaces.
+it". Everywhere, it finds the terms that `terminology.py` replaces.
 """
 
 import ast
@@ -15,10 +15,11 @@ import tokenize
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from tools.lint.terminology import avoided_terms
+from tools.lint.terminology import avoided_in_name, avoided_terms
 
 PLACES = ("src/kajitori", "tools", "tests", "examples", "docs", *map(str, Path().glob("*.md")))
-_CLI = "kajitori/cli/"
+_PRINTED = re.compile(r"kajitori/cli/|settings/(?:secure_files|audit_policy)")
+"""Modules whose strings are help texts, or the contents of generated settings."""
 _GENERATED = ("_pb2.py", "kms_api", "etcd_api")
 _CLAUSE = re.compile(r"(?:^|[.:;] )((?:Who|What|Whoever) [a-z][^.?]*)(?=[.?]|$)")
 _HEADLESS = re.compile(r"^(?:Of|By|As) [a-z]")
@@ -67,14 +68,28 @@ def help_texts_of(source: str) -> Iterator[tuple[int, str]]:
             yield node.lineno, node.value
 
 
+def names_of(source: str) -> dict[str, int]:
+    """Every identifier, with the line of its first use."""
+    found: dict[str, int] = {}
+    for token in tokenize.generate_tokens(io.StringIO(source).readline):
+        if token.type == tokenize.NAME:
+            found.setdefault(token.string, token.start[0])
+    return found
+
+
 def problems_in(file: Path) -> Iterator[tuple[int, str]]:
     """The line and the description of each problem in a Python or Markdown file."""
     source = file.read_text()
     user_texts = [(1, source)]
     if file.suffix == ".py":
-        for line, text in texts_of(source):
+        user_texts = list(texts_of(source))
+        for line, text in user_texts:
             yield from ((line, f"name the subject of: {fault[:90]}") for fault in faults_in(text))
-        user_texts = list(help_texts_of(source)) if _CLI in file.as_posix() else []
+        if _PRINTED.search(file.as_posix()):
+            user_texts += help_texts_of(source)
+        for name, line in ({file.stem: 1} | names_of(source)).items():
+            if term := avoided_in_name(name, file.as_posix()):
+                yield line, f'write "{term.standard}" instead of "{term.avoided}" in {name}'
     for line, text in user_texts:
         for offset, words, term in avoided_terms(text):
             yield line + offset, f'write "{term.standard}" instead of "{words}"'
@@ -87,7 +102,7 @@ def files_in(place: Path) -> Iterator[Path]:
 
 def main(places: Sequence[str]) -> int:
     files = sorted(file for place in places for file in files_in(Path(place)))
-    problems = [f"{file}:{line}: {problem}" for file in files for line, problem in sorted(problems_in(file))]
+    problems = [f"{file}:{line}: {problem}" for file in files for line, problem in sorted(set(problems_in(file)))]
     if problems:
         print("\n".join(problems))
         print(f"prose problems: {len(problems)}; see tools/lint/prose.py and docs/contributing.md", file=sys.stderr)

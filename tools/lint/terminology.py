@@ -1,10 +1,10 @@
-"""The terms that Markdown files and help texts must not use, each with its standard replacement.
+"""The terms that prose and identifiers must not use, each with its standard replacement.
 
 Only unambiguous entries belong here. docs/contributing.md shows this table, and lists the ambiguous ones.
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 
@@ -30,6 +30,34 @@ TERMS = (
     Term("per second", "requests a second", r"(?:requests|queries|questions|pods|writes) a second"),
 )
 
+IDENTIFIER_TERMS = (
+    Term("response, respond", "answer", r"(?:un)?answer(?:s|ed|er|ing)?"),
+    Term("metrics", "figures", r"figures"),
+    Term("scenario", "story", r"stor(?:y|ies)"),
+    Term("invariant", "law", r"laws?"),
+    Term("report, notify, log", "tell", r"tells?|told|telling"),
+    Term("timeout", "patience", r"patience|patiently"),
+)
+"""Prose can use these words in their ordinary sense; names cannot."""
+
+_STANDARD_NAMES = {
+    # Names of libraries and protocols.
+    *("ConnectionRefusedError", "ECONNREFUSED", "REFUSED", "AuthorityKeyIdentifier", "certificate_authority"),
+    # Released names.
+    *("selector_refusal", "BAD_DAY", "bad_day", "have_bad_day"),
+}
+_STANDARD_IN = {
+    # The sections of a DNS message, and the part of a URL.
+    "answer": r"dns|harness/registry|test_cluster/fault",
+    "authority": r"dns|values/urls|kit/rpc|annotations/values",
+    # The plots of the laboratory; released names of its settings, of scheduler plugins and of controllers.
+    "figures": r"lab/|scheduler/scheduler|controllers/context",
+    "patience": r"lab/",
+    "refusal": r"scheduler|lab/",
+}
+"""For a word, the paths in which it is the right one."""
+_WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
+_IN_NAMES = [(term, re.compile(rf"\b(?:{term.pattern})\b")) for term in (*TERMS, *IDENTIFIER_TERMS)]
 _PATTERNS = [(term, re.compile(rf"(?<![\w/-])(?:{term.pattern})(?![\w/-])", re.IGNORECASE)) for term in TERMS]
 _NOT_PROSE = re.compile(r"^ *```.*?^ *```|`[^`\n]*`|\]\([^)\s]*\)|<!--.*?-->", re.MULTILINE | re.DOTALL)
 
@@ -44,5 +72,16 @@ def avoided_terms(text: str) -> Iterator[tuple[int, str, Term]]:
                 yield text.count("\n", 0, found.start()), found[0], term
 
 
-def markdown() -> str:
-    return "\n".join(["| write | instead of |", "|---|---|", *(f"| {t.standard} | `{t.avoided}` |" for t in TERMS)])
+def avoided_in_name(name: str, path: str) -> Term | None:
+    """The first avoided term in an identifier of the file at `path`."""
+    words = " ".join(_WORD.findall(name)).lower()
+    for term, pattern in _IN_NAMES:
+        if name not in _STANDARD_NAMES and (found := pattern.search(words)):
+            places = _STANDARD_IN.get(found[0]) or _STANDARD_IN.get(term.avoided)
+            if not (places and re.search(places, path)):
+                return term
+    return None
+
+
+def markdown(terms: Sequence[Term] = TERMS) -> str:
+    return "\n".join(["| write | instead of |", "|---|---|", *(f"| {t.standard} | `{t.avoided}` |" for t in terms)])
