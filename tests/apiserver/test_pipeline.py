@@ -230,7 +230,7 @@ def test_rejection_by_priority_and_fairness_has_retry_after(in_cluster):
     in_cluster(scenario)
 
 
-def test_special_handlers_answer_subresources_paths_and_groups(in_cluster):
+def test_special_handlers_serve_subresources_paths_and_groups(in_cluster):
     async def scenario(plane):
         seen = []
 

@@ -110,9 +110,9 @@ def test_a_pod_from_creation_to_its_own_token(tmp_path: Path) -> None:
 def test_discovery_reports_the_server_address(tmp_path: Path) -> None:
     async def scenario(api: Server) -> None:
         subset = (await api.ok("GET", "/api/v1/namespaces/default/endpoints/kubernetes"))["subsets"][0]
-        (told,) = (await api.ok("GET", "/api"))["serverAddressByClientCIDRs"]
+        (reported,) = (await api.ok("GET", "/api"))["serverAddressByClientCIDRs"]
         address = f"{subset['addresses'][0]['ip']}:{subset['ports'][0]['port']}"
-        assert told == {"clientCIDR": "0.0.0.0/0", "serverAddress": address}
+        assert reported == {"clientCIDR": "0.0.0.0/0", "serverAddress": address}
 
     with_server(tmp_path, scenario)
 
@@ -388,8 +388,8 @@ def test_custom_object_update_generation_pruning_and_errors(tmp_path: Path) -> N
         assert (taken["kind"], taken["status"]) == ("Widget", {"a": 1})
         unknown = {"b": 1, "a": 1, "metadata": {"z": 1, "y": 1}}
         status, response = await api.ask("PATCH", f"{widgets}/w?fieldValidation=Strict", unknown, patch=merge)
-        told = ", ".join(f'unknown field "{path}"' for path in ("metadata.y", "metadata.z", "a", "b"))
-        assert status == 422 and response["message"].endswith(f"strict decoding error: {told}")
+        reported = ", ".join(f'unknown field "{path}"' for path in ("metadata.y", "metadata.z", "a", "b"))
+        assert status == 422 and response["message"].endswith(f"strict decoding error: {reported}")
 
     with_server(tmp_path, scenario)
 

@@ -37,10 +37,10 @@ def test_supervisor_is_signalled_until_the_machine_reports_the_new_bundle(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Also if it has the wanted CAs already: it may have led an attempt that was interrupted."""
-    told: list[tuple[int, int]] = []
+    reported: list[tuple[int, int]] = []
     monkeypatch.setattr(ca_followers, "supervisor_of", lambda _: 7)
     monkeypatch.setattr(ca_followers, "handles", lambda *_: True)
-    monkeypatch.setattr(os, "kill", lambda *call: told.append(call))
+    monkeypatch.setattr(os, "kill", lambda *call: reported.append(call))
     node = OneNode()
 
     async def main() -> None:
@@ -54,7 +54,7 @@ def test_supervisor_is_signalled_until_the_machine_reports_the_new_bundle(
             ({WANTED: "y", FOLLOWED: "x"}, 2),
         ):
             node.watchers[0](WatchEventType.MODIFIED, {"metadata": {"annotations": annotations}}, None)
-            assert told == [(7, RENEW_NOW)] * calls
+            assert reported == [(7, RENEW_NOW)] * calls
         following.cancel()
 
     asyncio.run(main())

@@ -57,7 +57,7 @@ def test_interrupted_rotation_resumes(tmp_path: Path, monkeypatch: pytest.Monkey
 
 
 def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) -> None:
-    clock, told = VirtualClock(), []
+    clock, reported = VirtualClock(), []
     for name in ("ca.crt", "etcd/ca.crt"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text("new")
@@ -69,7 +69,7 @@ def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) -> None:
                 conditions = [{"type": "Ready", "status": "True" if name == "worker" else "Unknown"}]
                 node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}}
                 await plane.add({**node, "status": {"conditions": conditions}})
-            followers = Followers(plane.client, clock, ("node-1", "given-up"), told.append)
+            followers = Followers(plane.client, clock, ("node-1", "given-up"), reported.append)
             waiting = asyncio.ensure_future(followers.follow(tmp_path))
             await clock.advance(POLL_S)
             worker: Object = await plane.client.get(NODE, "worker")
@@ -83,13 +83,13 @@ def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) -> None:
 
     asyncio.run(main())
     lost = "lost, which is not Ready: start it, or pass `--without lost` and join it again later"
-    assert told == [f"waiting for {lost}, worker", f"waiting for {lost}"]
+    assert reported == [f"waiting for {lost}, worker", f"waiting for {lost}"]
     assert of_server != wanted
 
 
 def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
     """Their members of etcd start again. A server of an older version follows only with the other CAs."""
-    clock, told = VirtualClock(), []
+    clock, reported = VirtualClock(), []
     for name in ("ca.crt", "etcd/ca.crt"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text("new")
@@ -104,7 +104,7 @@ def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
             async def wanted_of_both() -> list[str]:
                 return [await wanted_of(plane.client, name) for name in ("a2", "a3")]
 
-            followers = Followers(plane.client, clock, (), told.append)
+            followers = Followers(plane.client, clock, (), reported.append)
             waiting = asyncio.ensure_future(followers.follow(tmp_path, ("a2", "a3")))
             await clock.advance(POLL_S)
             assert await wanted_of_both() == [wanted, ""]
@@ -119,7 +119,7 @@ def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
             assert waiting.done()
 
     asyncio.run(main())
-    assert told[1:] == ["waiting for a3", "waiting for a3, which has an older version of Kajitori: upgrade it"]
+    assert reported[1:] == ["waiting for a3", "waiting for a3, which has an older version of Kajitori: upgrade it"]
 
 
 def test_rotation_requires_a_server_of_a_running_cluster(tmp_path: Path) -> None:

@@ -351,12 +351,12 @@ def test_filtered_handler_sees_only_objects_that_match_or_matched(server):
         return obj["spec"]["nodeName"]
 
     async def steps(informer, heard, clock):
-        told = []
-        informer.subscribe(lambda kind, obj, old: told.append(obj["spec"].get("nodeName")), only=(node_of, "n1"))
+        reported = []
+        informer.subscribe(lambda kind, obj, old: reported.append(obj["spec"].get("nodeName")), only=(node_of, "n1"))
         for spec in ({"nodeName": "n0"}, {"nodeName": "n1"}, {"nodeName": "n2"}, {"nodeName": "n3"}, {}):
             server.put(pod("a", **spec))
             await clock.settle()
-        assert told == ["n1", "n2", None]  # if the function fails, the handler decides
+        assert reported == ["n1", "n2", None]  # if the function fails, the handler decides
         assert len(heard) == 5
 
     scenario(server, steps)

@@ -1,4 +1,4 @@
-"""Each control loop writes as a service account of its own, whose token is requested when it is needed."""
+"""Each controller writes as a service account of its own, whose token is requested when it is needed."""
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping

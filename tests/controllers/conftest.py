@@ -1,4 +1,4 @@
-"""A small API for testing control loops: objects in memory, watches, finalizers, generations, Conflicts."""
+"""A small API for testing controllers: objects in memory, watches, finalizers, generations, Conflicts."""
 
 import asyncio
 import copy
@@ -25,7 +25,7 @@ GRACEFUL = {"pods"}
 
 
 class FakeClient:
-    """The parts of an API server that control loops use, without defaults and validation."""
+    """The parts of an API server that controllers use, without defaults and validation."""
 
     def __init__(self, clock: VirtualClock) -> None:
         self.clock = clock
@@ -284,15 +284,15 @@ class FakeClient:
         self.revision += 1
         obj["metadata"]["resourceVersion"] = str(self.revision)
         self.objects[key] = obj
-        self._tell(key[0], WatchEvent(kind, copy.deepcopy(obj)))
+        self._report(key[0], WatchEvent(kind, copy.deepcopy(obj)))
 
     def _drop(self, key: tuple[str, str, str]) -> None:
         obj = copy.deepcopy(self.objects.pop(key))
         self.revision += 1
         obj["metadata"]["resourceVersion"] = str(self.revision)
-        self._tell(key[0], WatchEvent(WatchEventType.DELETED, obj))
+        self._report(key[0], WatchEvent(WatchEventType.DELETED, obj))
 
-    def _tell(self, plural: str, event: WatchEvent) -> None:
+    def _report(self, plural: str, event: WatchEvent) -> None:
         self.log.append((event, plural))
         if plural in self.held:
             self.held[plural].append(event)
@@ -326,7 +326,7 @@ def _merged(target: Any, patch: Any) -> Any:
 
 
 class Loops:
-    """Control loops with a fake API, in virtual time."""
+    """Controllers with a fake API, in virtual time."""
 
     def __init__(self) -> None:
         self.clock = VirtualClock()

@@ -1,4 +1,4 @@
-"""All control loops together with the real API server in this process, for faults that only show in combination."""
+"""All controllers together with the real API server in this process, for faults that only show in combination."""
 
 import asyncio
 import copy

@@ -105,7 +105,7 @@ def test_service_and_pod_are_reachable_at_each_address(first: tuple[Machine, str
         eventually(lambda responds=responds: "hello" in responds(), f"an answer from {way} for {client}", 20)
 
 
-def test_an_ingress_answers_in_each_family(first: tuple[Machine, str]) -> None:
+def test_an_ingress_responds_in_each_family(first: tuple[Machine, str]) -> None:
     machine, ranges = first
     backend = {"service": {"name": "web", "port": {"number": 80}}}
     rule = {"http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}

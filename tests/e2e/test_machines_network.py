@@ -57,7 +57,7 @@ def test_services_policies_and_dns_work_on_every_machine(web: Web) -> None:
         assert far in web.run_in(pod, "nslookup far.default.svc.cluster.local"), f"names on {pod}"
 
 
-def test_node_ports_answer_on_every_machine(web: Web) -> None:
+def test_node_ports_respond_on_every_machine(web: Web) -> None:
     web.service("open", {"on": "b1"}, type="NodePort", port={"nodePort": 30080})
     web.service("local", {"on": "a2"}, type="NodePort", port={"nodePort": 30081}, externalTrafficPolicy="Local")
     machines, router = web.machines, f"/proc/{web.machines.router}/ns/net"
@@ -76,7 +76,7 @@ def test_node_ports_answer_on_every_machine(web: Web) -> None:
     assert all(len(found) == 1 for found in responses.values())
 
 
-def test_a_gateway_answers_on_every_machine(web: Web) -> None:
+def test_a_gateway_responds_on_every_machine(web: Web) -> None:
     web.service("gated", {"on": "b1"})
     listeners = [{"name": "http", "protocol": "HTTP", "port": 80}]
     api = {"apiVersion": "gateway.networking.k8s.io/v1"}

@@ -132,10 +132,10 @@ class World:
         return compile_rules(services, slices, RuleConfig(NodeView(node)))
 
     @staticmethod
-    def ask(target: str, netns: str = "", patience_s: int = 30) -> str:
+    def ask(target: str, netns: str = "", timeout_s: int = 30) -> str:
         """The response of the server behind a target, requested from a namespace; after a failure, curl's exit code."""
         where = ["nsenter", f"--net=/run/netns/{netns}"] if netns else []
-        asking = ["curl", "-s", "-m", str(patience_s), f"http://{target}/"]
+        asking = ["curl", "-s", "-m", str(timeout_s), f"http://{target}/"]
         done = subprocess.run([*where, *asking], capture_output=True, text=True)
         return done.stdout or f"curl {done.returncode}"
 
@@ -189,7 +189,7 @@ def test_services_work_from_pods_hosts_and_other_nodes(tmp_path: Path, monkeypat
             await check_policies(w)
             await check_host_asks_itself(w)
             await check_udp(w)
-            await check_silence_of_a_dead_name_server()
+            await check_silence_of_a_dead_dns_server()
             await check_host_port(w)
             await check_one_that_the_kernel_rejects(w, monkeypatch)
             await check_what_others_undo(w)
@@ -231,7 +231,7 @@ async def check_reach(w: World) -> None:
     for netns in ("", "pod-b", "kajitori-node-2"):
         assert w.ask("10.96.0.22", netns) == "curl 7", "a Service without endpoints refuses"
         assert w.ask("10.96.0.21:81", netns) == "curl 7", "a Service refuses at a port that it lacks"
-        assert w.ask("10.96.77.77", netns, patience_s=1) == "curl 28", "an address of no Service says nothing"
+        assert w.ask("10.96.77.77", netns, timeout_s=1) == "curl 28", "an address of no Service says nothing"
 
 
 async def check_policies(w: World) -> None:
@@ -297,7 +297,7 @@ async def check_udp(w: World) -> None:
         await eventually(responses_b, "one client's flow moves to the endpoint that is left")
 
 
-async def check_silence_of_a_dead_name_server() -> None:
+async def check_silence_of_a_dead_dns_server() -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
         client.settimeout(0.3)
         for port, expected in ((53, TimeoutError), (54, ConnectionRefusedError)):

@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="nee
 
 BACKEND = """
 import asyncio, signal, sys, time
-name, address, patience_s = sys.argv[1].encode(), sys.argv[2], float(sys.argv[3])
+name, address, timeout_s = sys.argv[1].encode(), sys.argv[2], float(sys.argv[3])
 async def serve(reader, writer):
     global asked_s
     # Keeps connections alive, and on SIGTERM finishes what it has begun, as a well-behaved server does.
@@ -61,7 +61,7 @@ async def main():
     print("up", flush=True)
     await done.wait()
     stopping, told_s = True, time.monotonic()
-    while (rest_s := max(asked_s, told_s) + patience_s - time.monotonic()) > 0: await asyncio.sleep(rest_s)
+    while (rest_s := max(asked_s, told_s) + timeout_s - time.monotonic()) > 0: await asyncio.sleep(rest_s)
     server.close()
     for writer in list(idle): writer.close()
     await asyncio.sleep(0.2)
@@ -76,9 +76,9 @@ class Backends:
         self.api = FixedApi()
         self.running: dict[str, subprocess.Popen[str]] = {}
 
-    def start(self, name: str, address: str, patience_s: float = 0.0) -> None:
-        """Start a server. After SIGTERM it serves until nothing has come for `patience_s`, then closes connections."""
-        command = [sys.executable, "-c", BACKEND, name, address, str(patience_s)]
+    def start(self, name: str, address: str, timeout_s: float = 0.0) -> None:
+        """Start a server. After SIGTERM it serves until nothing has come for `timeout_s`, then closes connections."""
+        command = [sys.executable, "-c", BACKEND, name, address, str(timeout_s)]
         process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         assert process.stdout is not None
         assert process.stdout.readline() == "up\n"
@@ -257,15 +257,15 @@ async def check_rolling_update(backends: Backends) -> None:
     A request that may be repeated succeeds even if a server closes its connections at once. Any other request needs a
     server that continues to serve until it gets no more requests.
     """
-    patience_s = 1.0
-    first = (("127.0.1.1", "127.0.1.3", "c", patience_s), ("127.0.1.2", "127.0.1.4", "d", patience_s))
+    timeout_s = 1.0
+    first = (("127.0.1.1", "127.0.1.3", "c", timeout_s), ("127.0.1.2", "127.0.1.4", "d", timeout_s))
     second = (("127.0.1.3", "127.0.1.5", "e", 0.0), ("127.0.1.4", "127.0.1.6", "f", 0.0))
 
     async def replace(load: Load, names: str, changes: tuple[tuple[str, str, str, float], ...]) -> None:
         for name in names[:2]:
             await load.reaches(name)
-        for old, new, name, patience_s in changes:
-            await asyncio.to_thread(backends.start, name, new, patience_s)
+        for old, new, name, timeout_s in changes:
+            await asyncio.to_thread(backends.start, name, new, timeout_s)
             backends.publish()
             await load.reaches(name)
             leaving = backends.running.pop(old)
@@ -388,11 +388,11 @@ async def check_one_that_envoy_rejects(backends: Backends) -> None:
     backends.add_ingress("next", "next.test")
     await eventually(lambda: fetch("http://next.test/") in ("e", "f"), "the Ingress after a refused one")
 
-    def told() -> bool:
+    def reported() -> bool:
         events = [o for key, o in backends.api.objects.items() if key[0] == EVENT.plural]
         reasons = {event["reason"] for event in events if event["involvedObject"]["name"] == "refused"}
         return "IngressRefused" in reasons
 
-    await eventually(told, "an event for its owner")
+    await eventually(reported, "an event for its owner")
     backends.add_ingress("refused", "refused.test")
     await eventually(lambda: fetch("http://refused.test/") in ("e", "f"), "the mended Ingress")

@@ -149,9 +149,9 @@ async def check_changes(api: FixedApi, entries: dict[str, str]) -> None:
     assert await asyncio.wait_for(reader.readline(), LIMIT_S) == b"a:still here\n"
     writer.close()
 
-    def told() -> list[str]:
+    def reported() -> list[str]:
         return sorted(found["message"] for key, found in api.objects.items() if key[0] == EVENT.plural)
 
-    await eventually(lambda: len(told()) == 2, "events for the ports that cannot be opened")
-    assert [message.partition(":")[0] for message in told()] == ["port 7000 is not open", "port 80 is not open"]
+    await eventually(lambda: len(reported()) == 2, "events for the ports that cannot be opened")
+    assert [message.partition(":")[0] for message in reported()] == ["port 7000 is not open", "port 80 is not open"]
     taken.close()

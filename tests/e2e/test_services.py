@@ -21,7 +21,7 @@ pytestmark = pytest.mark.e2e
 SOCKET = "const s = require('dgram').createSocket('udp4');"
 HOST_IP = "10.89.0.1"
 WHOLE = "services.svc.cluster.local."
-"""The end of a whole name. Any other name that is not there is also asked of the name servers outside."""
+"""The end of a whole name. Any other name that is not there is also asked of the DNS servers outside."""
 PORTS = [{"name": "http", "port": 80, "targetPort": 8080}]
 
 

@@ -82,8 +82,8 @@ def test_unresponsive_nodes_become_not_ready_and_recover(three: Cluster) -> None
 
     with namespace(three, "away") as space:
         labels = {"app": "web"}
-        patience = {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 3}
-        tolerations = [{"key": f"node.kubernetes.io/{key}", **patience} for key in ("unreachable", "not-ready")]
+        timeout = {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 3}
+        tolerations = [{"key": f"node.kubernetes.io/{key}", **timeout} for key in ("unreachable", "not-ready")]
         spec = {
             "replicas": 6, "selector": {"matchLabels": labels},
             "template": template(labels, container(http_server()), tolerations=tolerations),

@@ -47,7 +47,7 @@ def test_a_job_that_takes_too_long_is_stopped(space: Space) -> None:
     eventually(lambda: not space.all("pods", "job-name=slow"), "no pod left", 30)
 
 
-def test_an_indexed_job_tells_each_pod_its_index(space: Space) -> None:
+def test_an_indexed_job_gives_each_pod_its_index(space: Space) -> None:
     script = "echo index $JOB_COMPLETION_INDEX on $(hostname)"
     space.apply(job("indexed", script, completions=3, parallelism=3, completionMode="Indexed"))
     done = space.until("job", "indexed", "condition=Complete")

@@ -1,4 +1,4 @@
-"""How the cluster's own etcd is started, and what its records say."""
+"""How the cluster's embedded etcd is started, and what its records say."""
 
 import asyncio
 import logging

@@ -1,4 +1,4 @@
-"""When the process of the cluster's own etcd ends, and when it starts again."""
+"""When the process of the cluster's embedded etcd ends, and when it starts again."""
 
 import asyncio
 from pathlib import Path

@@ -285,7 +285,7 @@ echo 'E: no such package' >&2; exit 100
 
 
 @pytest.mark.parametrize(
-    ("run", "told"),
+    ("run", "reported"),
     [
         (
             ["true", "echo making; no-such-command"],
@@ -296,7 +296,7 @@ echo 'E: no such package' >&2; exit 100
     ],
 )
 def test_failed_build_shows_its_output(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, run: list[str], told: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, run: list[str], reported: str
 ) -> None:
     """`chroot` is replaced, because it needs root."""
     for name, text in (("mmdebstrap", FAKE_MMDEBSTRAP), ("chroot", '#!/bin/sh\nshift; exec "$@"\n')):
@@ -304,5 +304,5 @@ def test_failed_build_shows_its_output(
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    with pytest.raises(CommandError, match=told):
+    with pytest.raises(CommandError, match=reported):
         build_image(_write(tmp_path, f'name = "web:1"\npackages = ["nodejs"]\nrun = {json.dumps(run)}\n'), None)

@@ -68,7 +68,7 @@ def test_server_with_a_valid_client_certificate_connects(etcd: EtcdCluster, tmp_
 
 
 @pytest.mark.parametrize(
-    ("options", "told"),
+    ("options", "reported"),
     [
         ((), "whether they require TLS (--etcd-cafile)"),
         (("--etcd-cafile=other-ca.pem",), "--etcd-cafile"),
@@ -77,11 +77,11 @@ def test_server_with_a_valid_client_certificate_connects(etcd: EtcdCluster, tmp_
     ],
 )
 def test_server_without_a_client_certificate_reports_what_it_needs(
-    etcd: EtcdCluster, tmp_path: Path, options: tuple[str, ...], told: str
+    etcd: EtcdCluster, tmp_path: Path, options: tuple[str, ...], reported: str
 ):
     server = ApiProcess(tmp_path / "data", etcd.url)
     server.start(*(option.replace("=", f"={tmp_path}/") for option in options))
     assert server.process is not None
     assert server.process.wait(LIMIT_S) == 1
     line = server.errors.read_text().strip().splitlines()[-1]
-    assert line.startswith("kajitori: ") and told in line, line
+    assert line.startswith("kajitori: ") and reported in line, line

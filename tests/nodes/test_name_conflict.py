@@ -105,7 +105,7 @@ def _member(name: str, host: str) -> Member:
     return Member(1, name, (f"https://{host}:2380",), (f"{host}:2379",) if name else ())
 
 
-def test_leaving_server_removes_only_its_own_etcd_member() -> None:
+def test_leaving_server_removes_only_its_etcd_member() -> None:
     own_url = "https://192.0.2.7:2380"
     first, own, new = _member("node-1", "192.0.2.1"), _member("web-2", "192.0.2.7"), _member("web-2", "192.0.2.8")
     unborn = _member("", "192.0.2.7")

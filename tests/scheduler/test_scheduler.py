@@ -152,11 +152,11 @@ def test_per_plugin_scores_are_reported_on_request(caplog):
             assert await cluster.node_of("p") == "b"
 
     steps()
-    told = [record.getMessage() for record in caplog.records if record.name == "kajitori.scheduler.scores"]
+    reported = [record.getMessage() for record in caplog.records if record.name == "kajitori.scheduler.scores"]
     about = 'pod pod="default/p"'
-    assert f'Plugin scored node for {about} plugin="NodeResourcesFit" node="a" score=73' in told
-    assert f'Plugin scored node for {about} plugin="NodeResourcesBalancedAllocation" node="a" score=62' in told
-    sums = [line for line in told if line.startswith(f"Calculated node's final score for {about}")]
+    assert f'Plugin scored node for {about} plugin="NodeResourcesFit" node="a" score=73' in reported
+    assert f'Plugin scored node for {about} plugin="NodeResourcesBalancedAllocation" node="a" score=62' in reported
+    sums = [line for line in reported if line.startswith(f"Calculated node's final score for {about}")]
     assert [line.split()[-2] for line in sums] == ['node="a"', 'node="b"']
 
 

@@ -50,7 +50,7 @@ def test_wal_is_reset_under_continuous_writes(store: Store, tmp_path: Path) -> N
     for _ in range(20):
         store.carry()
         store.write()  # ends the checkpoint
-        store.write()  # begins the log anew
+        store.write()  # begins the log again
         assert store.checkpoints._log_pages < PAGES
         sizes.append((tmp_path / "state.db-wal").stat().st_size)
     assert max(sizes) < 2 * PAGES * 4_200

@@ -359,17 +359,17 @@ def test_history_equals_the_events_of_a_watch(run):
         await store.commit(Delete(B))
         await fill(store, C, "/nodes/n")
         end = await store.revision()
-        told = await take(store, "/pods/", start, 5)
-        assert list(await store.history("/pods/", start, end, 10)) == told
-        assert list(await store.history("/pods/", start, middle, 10)) == told[:3]
-        assert list(await store.history("/pods/", middle, end, 10)) == told[3:]
-        assert list(await store.history("/pods/", start, end, 2)) == told[:2]
+        reported = await take(store, "/pods/", start, 5)
+        assert list(await store.history("/pods/", start, end, 10)) == reported
+        assert list(await store.history("/pods/", start, middle, 10)) == reported[:3]
+        assert list(await store.history("/pods/", middle, end, 10)) == reported[3:]
+        assert list(await store.history("/pods/", start, end, 2)) == reported[:2]
         assert not await store.history("/none/", start, end, 10)
         assert not await store.history("/pods/", end, end, 10)
         await store.compact(middle)
         with pytest.raises(Compacted):
             await store.history("/pods/", start, end, 10)
-        assert list(await store.history("/pods/", middle, end, 10)) == told[3:]
+        assert list(await store.history("/pods/", middle, end, 10)) == reported[3:]
 
     run(scenario)
 

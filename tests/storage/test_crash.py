@@ -125,8 +125,8 @@ async def check(path: Path, states: dict[str, State], unsure: dict[str, str], be
         assert len({record.modified for record in page.records}) == len(page.records)
         behind = min(50, newest - FIRST)
         history = store.watch("", newest - behind)
-        told = [(await anext(history)).revision for _ in range(behind)]
-        assert told == list(range(newest - behind + 1, newest + 1))
+        reported = [(await anext(history)).revision for _ in range(behind)]
+        assert reported == list(range(newest - behind + 1, newest + 1))
         await history.aclose()
         return newest
     finally:

@@ -39,9 +39,9 @@ async def read(path: Path) -> None:
             assert found is not None and found.value == value
         assert page.revision == FIRST + 2 * len(PODS) + 2
         history = store.watch("", FIRST)
-        told = [await anext(history) for _ in range(2 * len(PODS) + 2)]
-        assert [event.revision for event in told] == list(range(FIRST + 1, page.revision + 1))
-        assert [e.record.value for e in told[1 : 2 * len(PODS) : 2]] == list(PODS.values())
+        reported = [await anext(history) for _ in range(2 * len(PODS) + 2)]
+        assert [event.revision for event in reported] == list(range(FIRST + 1, page.revision + 1))
+        assert [e.record.value for e in reported[1 : 2 * len(PODS) : 2]] == list(PODS.values())
         await history.aclose()
     finally:
         await store.close()

@@ -66,7 +66,7 @@ async def events(store, prefix, after):
 
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(OPERATIONS, max_size=30))
-def test_sqlite_answers_as_memory_does(operations):
+def test_sqlite_behaves_as_memory_does(operations):
     async def main(path: Path):
         memory, sqlite = MemoryStorage(), await SqliteStorage.open(path)
         try:

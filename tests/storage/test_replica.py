@@ -52,7 +52,7 @@ def test_a_stalled_replica_costs_bounded_memory_and_misses_nothing(tmp_path):
     asyncio.run(main())
 
 
-def test_a_write_that_the_host_did_not_answer_is_reported_as_unsure(tmp_path):
+def test_a_write_that_the_host_did_not_confirm_is_reported_as_unsure(tmp_path):
     async def main():
         async with hosted(tmp_path / "db") as host:
             replica, other = await host.replica(), await host.replica()

@@ -112,10 +112,10 @@ def test_a_slow_first_start_is_reported_and_continues(tmp_path: Path) -> None:
     with subprocess.Popen(command, pass_fds=(writer,), env=os.environ | {NOTIFY: str(writer)}) as program:
         os.close(writer)
         with os.fdopen(reader) as reports:
-            told = reports.readline()
+            reported = reports.readline()
             program.terminate()
-    assert told.startswith("failed apiserver did not become ready within 0 s")
-    assert "in the background" in told
+    assert reported.startswith("failed apiserver did not become ready within 0 s")
+    assert "in the background" in reported
     assert program.returncode == 0
 
 

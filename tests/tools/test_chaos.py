@@ -80,8 +80,8 @@ def test_excess_success_is_reported() -> None:
     assert "job counts 1 successes, 0 pods have succeeded" in judge(scenario)[0]
 
 
-@pytest.mark.parametrize(("completions", "told"), [(0, []), (3, ["job is complete with 0 of 3 successes"])])
-def test_complete_job_is_checked_against_its_size_at_completion(completions: int, told: list[str]) -> None:
+@pytest.mark.parametrize(("completions", "reported"), [(0, []), (3, ["job is complete with 0 of 3 successes"])])
+def test_complete_job_is_checked_against_its_size_at_completion(completions: int, reported: list[str]) -> None:
     async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
         template = {"spec": {"restartPolicy": "Never", "containers": TEMPLATE["spec"]["containers"]}}
         spec = {"completionMode": "Indexed", "completions": completions, "template": template}
@@ -91,7 +91,7 @@ def test_complete_job_is_checked_against_its_size_at_completion(completions: int
         await plane.settle()
         invariants.check()
 
-    assert [invariant.partition(": ")[2] for invariant in judge(scenario)] == told
+    assert [invariant.partition(": ")[2] for invariant in judge(scenario)] == reported
 
 
 def test_hot_loop_is_reported() -> None:

@@ -19,7 +19,7 @@ JSON = b"HTTP/1.1 %b\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\
 STATUS = b'{"kind":"Status","apiVersion":"v1","status":"Failure","message":"m","reason":"r","code":%d}'
 
 
-def test_hostile_requests_are_answered_as_they_should() -> None:
+def test_hostile_requests_get_the_expected_responses() -> None:
     assert asyncio.run(fuzz(seed=20, requests=400)).findings == []
 
 

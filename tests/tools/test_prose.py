@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tools.lint.prose import faults_in, main, texts_of
-from tools.lint.terminology import TERMS, avoided_terms, markdown
+from tools.lint.terminology import IDENTIFIER_TERMS, TERMS, avoided_terms, markdown
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_code_links_and_standard_phrases_pass(text):
     [
         ('option("--ca", help="The hash of the authority.")', 1),
         ('@group.command()\ndef rotate():\n    """Replace the authorities."""', 1),
-        ('def helper():\n    """Refuse a bad value."""', 0),
+        ('def helper():\n    """Reject a bad value."""', 0),
     ],
 )
 def test_help_texts_are_checked(tmp_path, source, code):
@@ -71,5 +71,28 @@ def test_help_texts_are_checked(tmp_path, source, code):
     assert main([str(module)]) == code
 
 
-def test_the_contributor_page_shows_the_terms():
-    assert markdown() in (Path(__file__).parents[2] / "docs" / "contributing.md").read_text()
+@pytest.mark.parametrize(
+    ("path", "source", "code"),
+    [
+        ("client/wire.py", "class BadAnswer: ...", 1),
+        ("client/wire.py", "def refuse_old(): ...", 1),
+        ("client/wire.py", "ANSWER_S = 1", 1),
+        ("client/refusals.py", "", 1),
+        ("client/wire.py", 'def check():\n    """Refuse a bad value."""', 1),
+        ("client/wire.py", "x = 1  # signed by the authority", 1),
+        ("app/settings/secure_files.py", 'TEXT = "# Every start stores them anew."', 1),
+        ("client/wire.py", "history, configure, kubelet = ConnectionRefusedError, 1, 2", 0),
+        ("client/wire.py", 'UPSTREAM = "unknown authority; refusing to delete"', 0),
+        ("network/dns/zone.py", "message.answer, message.authority = [], []", 0),
+    ],
+)
+def test_names_comments_and_generated_settings_are_checked(tmp_path, monkeypatch, path, source, code):
+    monkeypatch.chdir(tmp_path)
+    Path(path).parent.mkdir(parents=True)
+    Path(path).write_text(source)
+    assert main([path]) == code
+
+
+@pytest.mark.parametrize("terms", [TERMS, IDENTIFIER_TERMS])
+def test_the_contributor_page_shows_the_terms(terms):
+    assert markdown(terms) in (Path(__file__).parents[2] / "docs" / "contributing.md").read_text()

@@ -1,4 +1,4 @@
-"""Tests the control loops under faults: a cluster in virtual time whose API fails, whose nodes stop reporting, and
+"""Tests the controllers under faults: a cluster in virtual time whose API fails, whose nodes stop reporting, and
 whose users change their minds halfway. Each simulated day has a seed and can be repeated.
 
 `cluster` simulates the scheduler and kubelets, `users` change objects, `invariants` check what must always hold, and

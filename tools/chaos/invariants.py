@@ -38,7 +38,7 @@ class Invariants:
         self.objects = plane.server.objects
         self.monotonic = plane.clock.monotonic
         self.broken: list[str] = []
-        self._told: set[str] = set()
+        self._reported: set[str] = set()
         self._ceilings: dict[str, Ceiling] = {}
         self._orphans: set[str] = set()
         """ReplicaSets that had no owner at the last check."""
@@ -57,8 +57,8 @@ class Invariants:
             self._completions.setdefault(uid_of(job), job["spec"]["completions"])
 
     def _break(self, invariant: str) -> None:
-        if invariant not in self._told:
-            self._told.add(invariant)
+        if invariant not in self._reported:
+            self._reported.add(invariant)
             self.broken.append(f"after {self.monotonic() - 1_800_000_000:.0f} s: {invariant}")
 
     # Reports from other parts of the simulation.

@@ -34,9 +34,9 @@ CHANGES = {"run_sandbox", "stop_sandbox", "remove_sandbox", "create_container", 
 class FaultyRuntime(FakeRuntime):
     """A runtime whose calls fail before or after they took effect, are slow, or return nothing; events get lost."""
 
-    def __init__(self, clock: Clock, rng: random.Random, tell: Callable[[str], None]) -> None:
+    def __init__(self, clock: Clock, rng: random.Random, report: Callable[[str], None]) -> None:
         super().__init__(clock)
-        self.rng, self.tell = rng, tell
+        self.rng, self.report = rng, report
         self.chance = 0.0
         self.down = False
         self.recent: dict[tuple[str, str], deque[float]] = defaultdict(deque)
@@ -60,7 +60,7 @@ class FaultyRuntime(FakeRuntime):
 
     def wrong(self, text: str) -> None:
         """Record a violation instead of raising an error, after which the caller would only try again."""
-        self.tell(f"BROKEN: {text}")
+        self.report(f"BROKEN: {text}")
         self.violations.append(text)
 
     async def events(self) -> AsyncIterator[RuntimeEvent]:
@@ -71,7 +71,7 @@ class FaultyRuntime(FakeRuntime):
 
     def _emit(self, kind: RuntimeEventKind, container_id: str) -> None:
         if self.fails(2):
-            self.tell(f"event lost: {kind} {container_id}")
+            self.report(f"event lost: {kind} {container_id}")
         else:
             super()._emit(kind, container_id)
 
@@ -98,7 +98,7 @@ class FaultyRuntime(FakeRuntime):
             if is_twin and other.state is ContainerState.RUNNING:
                 self.wrong(f"{record.name} of {uid} is started while it runs as {other.id}")
         self.started[uid, record.name] += 1
-        self.tell(f"{record.name} of {uid} starts as {container_id}")
+        self.report(f"{record.name} of {uid} starts as {container_id}")
         await super().start_container(container_id)
 
 
@@ -111,19 +111,19 @@ def _faulty(method: str) -> Callable[..., Any]:
         if self.down:
             raise RuntimeUnavailable("connect: connection refused")
         if self.fails():
-            self.tell(f"{method} {about} refused")
+            self.report(f"{method} {about} refused")
             raise self.rng.choice([RuntimeFailure, RuntimeDeadline])("not now")
         if self.fails():
             await self.clock.sleep(self.rng.uniform(0, 400 if method == "pull_image" else 5))
         if method in ("containers", "sandboxes") and self.fails(0.5):
-            self.tell(f"{method} {about} answered with nothing")
+            self.report(f"{method} {about} answered with nothing")
             return []
         try:
             response = await plain(self, *arguments, **options)
         except KeyError:
             raise RuntimeFailure(f"{about} is gone") from None
         if self.fails():
-            self.tell(f"{method} {about} done, but the answer got lost")
+            self.report(f"{method} {about} done, but the answer got lost")
             raise RuntimeDeadline("context deadline exceeded")
         return response
 
@@ -150,7 +150,7 @@ class FaultyClient:
             task.cancel()
 
     def _reachable(self) -> bool:
-        """Whether calls can succeed. It is asked anew each time, because `away` changes while a watch waits."""
+        """Whether calls can succeed. It is asked again each time, because `away` changes while a watch waits."""
         return not self.away
 
     def __getattr__(self, verb: str) -> Any:

@@ -50,9 +50,9 @@ class NodeInvariants:
         uid, name, spec, status = uid_of(pod), name_of(pod), pod["spec"], pod.get("status") or {}
         records = [r for r in self._runtime.found.values() if r.labels[labels.POD_UID] == uid]
         runs = {f"containerd://{record.id}" for record in records if record.state is ContainerState.RUNNING}
-        told = {entry["containerID"] for entry in reported_containers(pod) if "running" in entry["state"]}
-        if told != runs:
-            self._runtime.wrong(f"{name}: told as running {told}, running {runs}")
+        reported = {entry["containerID"] for entry in reported_containers(pod) if "running" in entry["state"]}
+        if reported != runs:
+            self._runtime.wrong(f"{name}: told as running {reported}, running {runs}")
         policy, phase = spec["restartPolicy"], status.get("phase")
         wanted = len(spec["containers"]) + sum(is_sidecar(c) for c in spec.get("initContainers") or ())
         if policy == "Always" and (len(runs), phase) != (wanted, "Running"):

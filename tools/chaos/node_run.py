@@ -29,12 +29,12 @@ class Scenario(FakeNode):
         self.rng = random.Random(seed)
         self.log: list[str] = []
         self._began_s = self.clock.monotonic()
-        self.faulty = self.runtime = FaultyRuntime(self.clock, self.rng, self.tell)
+        self.faulty = self.runtime = FaultyRuntime(self.clock, self.rng, self.report)
         self.api = self.agents_client = FaultyClient(self.client, self.rng)
         self.invariants = NodeInvariants(self.faulty)
         self.names = (f"pod-{number}" for number in range(10_000))
 
-    def tell(self, text: str) -> None:
+    def report(self, text: str) -> None:
         self.log.append(f"{self.clock.monotonic() - self._began_s:8.2f} {text}")
 
     async def pods(self) -> list[Object]:
@@ -68,19 +68,19 @@ class Scenario(FakeNode):
     async def create_pod(self) -> None:
         if len(await self.pods()) < PODS_MAX:
             pod = await self.client.create(POD, self.new_pod())
-            self.tell(f"created {name_of(pod)} {uid_of(pod)}, {pod['spec']['restartPolicy']}")
+            self.report(f"created {name_of(pod)} {uid_of(pod)}, {pod['spec']['restartPolicy']}")
 
     async def delete_pod(self) -> None:
         if pods := await self.pods():
             name = name_of(self.rng.choice(pods))
-            self.tell(f"deleting {name}")
+            self.report(f"deleting {name}")
             await self.client.delete(POD, name, "default", grace_period_s=self.rng.choice([None, None, 0, 1]))
 
     async def change_image(self) -> None:
         if pods := await self.pods():
             name = name_of(pod := self.rng.choice(pods))
             containers = [{"name": pod["spec"]["containers"][0]["name"], "image": self.rng.choice(["app:1", "new:1"])}]
-            self.tell(f"{name} gets {containers}")
+            self.report(f"{name} gets {containers}")
             self.invariants.changed[uid_of(pod)] += 1
             patch = {"spec": {"containers": containers}}
             await self.client.patch(POD, name, patch, "default", patch_type=PatchType.STRATEGIC)
@@ -88,14 +88,14 @@ class Scenario(FakeNode):
     async def end_container(self) -> None:
         if runs := self.runs():
             record = self.rng.choice(runs)
-            self.tell(f"{record.name} {record.id} ends")
+            self.report(f"{record.name} {record.id} ends")
             self.faulty.exit(record.id, self.rng.choice([0, 1, 137]))
 
     async def lose_container(self) -> None:
         """Remove a container without the agent's knowledge."""
         if runs := self.runs():
             record = self.rng.choice(runs)
-            self.tell(f"{record.name} {record.id} is removed")
+            self.report(f"{record.name} {record.id} is removed")
             del self.faulty.found[record.id]
 
     async def stop_sandbox(self) -> None:
@@ -103,18 +103,18 @@ class Scenario(FakeNode):
             await FakeRuntime.stop_sandbox(self.faulty, self.rng.choice(list(self.faulty.boxes)))
 
     async def restart_runtime(self) -> None:
-        self.tell("the runtime restarts")
+        self.report("the runtime restarts")
         self.faulty.down = True
         self.faulty.break_off()
         self.clock.call_later(self.rng.uniform(1, 40), self.runtime_back)
 
     async def lose_api(self) -> None:
-        self.tell("the API server is away")
+        self.report("the API server is away")
         self.api.leave()
         self.clock.call_later(self.rng.uniform(1, 60), self.api_back)
 
     async def restart_agent(self) -> None:
-        self.tell("the agent restarts")
+        self.report("the agent restarts")
         await self.stop()
         await self.start()
 
@@ -152,7 +152,7 @@ class Scenario(FakeNode):
         for _ in range(deeds):
             await self.step()
             await self.pass_time(self.rng.uniform(0.1, 15))
-        self.tell("calm")
+        self.report("calm")
         self.faulty.chance = self.api.chance = 0.0
         self.runtime_back()
         self.api_back()

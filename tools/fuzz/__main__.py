@@ -136,7 +136,7 @@ def main() -> int:
     print(f"answers: {responses}\nmemory: {before_mb:.0f} MB before, {resident_mb():.0f} MB after")
     for busy_s, request in judge.slowest:
         print(f"{busy_s * 1000:6.0f} ms  {request[:160]}")
-    print(f"warnings logged: {len(judge.told)}; findings: {len(judge.findings)}")
+    print(f"warnings logged: {len(judge.reported)}; findings: {len(judge.findings)}")
     return 1 if judge.findings else 0
 
 

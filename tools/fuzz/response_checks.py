@@ -48,7 +48,7 @@ class Judge(logging.Handler):
     findings: list[str] = field(default_factory=list)
     statuses: dict[int, int] = field(default_factory=dict)
     slowest: list[tuple[float, str]] = field(default_factory=list)
-    told: list[str] = field(default_factory=list)
+    reported: list[str] = field(default_factory=list)
     """Warnings from the log."""
 
     def __post_init__(self) -> None:
@@ -61,7 +61,7 @@ class Judge(logging.Handler):
         if record.levelno >= logging.ERROR:
             self.findings.append(f"logged: {text}")
         elif record.levelno >= logging.WARNING:
-            self.told.append(text)
+            self.reported.append(text)
         if any(mark in text.encode("utf-8", "replace") for mark in _MARKS):
             self.findings.append(f"a secret is logged: {text}")
 

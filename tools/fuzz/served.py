@@ -20,7 +20,7 @@ from kajitori.testing.secured import secured_server
 
 _SOCKET_TURNS = 30
 """Turns of the event loop to wait for a WebSocket's data after its handshake."""
-PATIENCE_S = 120.0
+TIMEOUT_S = 120.0
 """The time limit in virtual seconds: longer than any timeout that a random request can ask for, except a watch's."""
 
 
@@ -117,7 +117,7 @@ class Served:
             turns += 1
             await asyncio.sleep(0 if turns % 50 else 0.001)
             if turns % 100 == 0:
-                if waited_s > PATIENCE_S:
+                if waited_s > TIMEOUT_S:
                     break
                 await self.clock.advance(2.0)
                 waited_s += 2.0

@@ -21,7 +21,7 @@ HOST = "notes.localhost"
 
 LIMIT_S = 240.0
 """No wait is given up sooner: on a busy machine, the right thing may take long to happen."""
-PATIENCE = 3
+LIMIT_FACTOR = 3
 """Waits that are long on an idle machine, too, are given up after this many times their usual length."""
 RESPONSE_S = 30.0
 """How long a client waits for a response before it counts as lost."""
@@ -38,7 +38,7 @@ class Wait:
 
     def __init__(self, what: str, usual_s: float) -> None:
         self._what, self._usual_s, self._began_s = what, usual_s, time.monotonic()
-        self._limit_s = max(LIMIT_S, PATIENCE * usual_s)
+        self._limit_s = max(LIMIT_S, LIMIT_FACTOR * usual_s)
 
     @property
     def elapsed_s(self) -> float:

@@ -60,7 +60,7 @@ def own_server() -> Iterator[ControlPlane]:
 
 
 def server_options(folder: Path) -> dict[str, object]:
-    """The options of kube-apiserver for rights and tokens. Their files are written into `folder`."""
+    """The options of kube-apiserver for permissions and tokens. Their files are written into `folder`."""
     (folder / "sa.key").write_bytes(create_signing_key())
     (folder / "tokens.csv").write_text(f"{TOKEN},admin,1,system:masters\n")
     return {

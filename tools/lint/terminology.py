@@ -53,6 +53,8 @@ _STANDARD_IN = {
     # The plots of the laboratory; released names of its settings, of scheduler plugins and of controllers.
     "figures": r"lab/|scheduler/scheduler|controllers/context",
     "patience": r"lab/",
+    # The method of files.
+    "tell": r"termination_message",
     "refusal": r"scheduler|lab/",
 }
 """For a word, the paths in which it is the right one."""

@@ -69,17 +69,17 @@ async def lead(client: Client, nodes: Collection[str]) -> None:
 
 async def follow_servers(cache: Cache, layout: Layout, node: str) -> None:
     """Let the supervisor renew the certificates of this machine whenever a server wants other CAs."""
-    told = ""
+    reported = ""
 
     def on_change(_kind: WatchEventType, found: Object, _old: Object | None) -> None:
-        nonlocal told
+        nonlocal reported
         annotations, supervisor = annotations_of(found), supervisor_of(layout)
         wanted = annotations.get(WANTED, "")
         # A machine that has the CAs already, because it led an earlier attempt, still has to say so.
-        if wanted in ("", told, annotations.get(FOLLOWED)):
+        if wanted in ("", reported, annotations.get(FOLLOWED)):
             return
         if supervisor and handles(supervisor, RENEW_NOW):
-            told = wanted
+            reported = wanted
             os.kill(supervisor, RENEW_NOW)
 
     unsubscribe = cache.informer(NODE, field_selector=f"metadata.name={node}").subscribe(on_change)
@@ -90,18 +90,18 @@ async def follow_servers(cache: Cache, layout: Layout, node: str) -> None:
 
 
 class Followers:
-    """The nodes of other machines. `without` are names of nodes that need not follow; `tell` shows progress."""
+    """The nodes of other machines. `without` are names of nodes that need not follow; `report` shows progress."""
 
-    def __init__(self, client: Client, clock: Clock, without: Collection[str], tell: Callable[[str], None]) -> None:
+    def __init__(self, client: Client, clock: Clock, without: Collection[str], report: Callable[[str], None]) -> None:
         self._client = client
         self._clock = clock
         self._without = without
-        self._tell = tell
+        self._report = report
 
     async def follow(self, pki: Path, servers: Collection[str] = ()) -> None:
         """Return when each of them uses the CAs in `pki`, however long that takes. `servers` are the nodes that
         have a member of the cluster's etcd."""
-        told = ""
+        reported = ""
         of_servers, common = fingerprints(pki)[0], fingerprint(pki)
         while True:
             try:
@@ -110,26 +110,26 @@ class Followers:
                 waiting = [f"the API server ({error})"]
             if not waiting:
                 return
-            if (now := f"waiting for {', '.join(waiting)}") != told:
-                self._tell(now)
-                told = now
+            if (now := f"waiting for {', '.join(waiting)}") != reported:
+                self._report(now)
+                reported = now
             await self._clock.sleep(POLL_S)
 
     async def _waiting(self, servers: Mapping[str, str], common: str) -> list[str]:
         """The nodes that do not have the new CAs yet; each is notified. Servers are notified one at a time, because
         their etcd members restart."""
-        found, server_told = [], False
+        found, server_reported = [], False
         for node in (await self._client.list(NODE)).items:
             name, followed = name_of(node), annotations_of(node).get(FOLLOWED)
             wanted = servers.get(name, common)
             if name in self._without or name.startswith(SIMULATED_PREFIX) or followed == wanted:
                 continue
-            if annotations_of(node).get(WANTED) != wanted and not (name in servers and server_told):
+            if annotations_of(node).get(WANTED) != wanted and not (name in servers and server_reported):
                 try:
                     await annotate(self._client, name, WANTED, wanted)
                 except NotFound:
                     continue
-            server_told = server_told or name in servers
+            server_reported = server_reported or name in servers
             found.append(_described(node, is_old=name in servers and followed == common))
         return found
 

@@ -22,9 +22,9 @@ REFRESHED_AFTER_S = 1800.0
 class _Repeated:
     event: Occurrence
     series: Series
-    told: int
+    reported: int
     """The count when the series was last written."""
-    told_s: float
+    reported_s: float
 
 
 class Actions:
@@ -51,12 +51,12 @@ class Actions:
             ended = known.series.last_s <= now_s - ENDED_AFTER_S
             if ended:
                 del self._known[key]
-            if known.series.count > known.told and (ended or known.told_s <= now_s - REFRESHED_AFTER_S):
+            if known.series.count > known.reported and (ended or known.reported_s <= now_s - REFRESHED_AFTER_S):
                 yield known.event, self._updated_series(known, now_s)
 
     @staticmethod
     def _updated_series(known: _Repeated, now_s: float) -> Series:
-        known.told, known.told_s = known.series.count, now_s
+        known.reported, known.reported_s = known.series.count, now_s
         return known.series
 
 

@@ -114,16 +114,16 @@ async def _run_once(layout: Layout, record: ClusterRecord, stopping: asyncio.Eve
     )
     assert process.stderr is not None
     records = asyncio.ensure_future(_follow(process.stderr, layout))
-    told = asyncio.ensure_future(stopping.wait())
+    reported = asyncio.ensure_future(stopping.wait())
     moved = asyncio.ensure_future(_other_address(record, member_address(record)))
     outdated = asyncio.ensure_future(turn_to_restart(layout, record, SystemClock()))
-    await asyncio.wait({records, told, moved, outdated}, return_when=asyncio.FIRST_COMPLETED)
+    await asyncio.wait({records, reported, moved, outdated}, return_when=asyncio.FIRST_COMPLETED)
     is_moved, is_outdated = moved.done(), outdated.done()
-    if told.done():
+    if reported.done():
         await _last_request(layout, record)
-    if told.done() or is_moved or is_outdated:
+    if reported.done() or is_moved or is_outdated:
         process.send_signal(signal.SIGTERM)
-    for task in (told, moved, outdated):
+    for task in (reported, moved, outdated):
         task.cancel()
     last, code = await records, await process.wait()
     if is_moved:

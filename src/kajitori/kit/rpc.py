@@ -78,7 +78,7 @@ class Channel:
     """Calls to the server at `unix:PATH` or `HOST:PORT`. A `method` is a path: `/package.Service/Method`."""
 
     def __init__(self, target: str, user_agent: str = f"kajitori/{VERSION}") -> None:
-        # The default authority of a socket is its percent-encoded path, which some servers reject.
+        # The default `:authority` of a socket is its percent-encoded path, which some servers reject.
         authority = "localhost" if target.startswith(("unix:", "unix-abstract:")) else target
         options = (*_CHANNEL_OPTIONS, ("grpc.default_authority", authority), ("grpc.primary_user_agent", user_agent))
         self._channel = grpc.aio.insecure_channel(target, options)

@@ -359,8 +359,8 @@ class Kubelet:
     def _rejection_beside(self, pod: Object, others: Sequence[Object], node: Object | None) -> tuple[str, str] | None:
         assert self._context is not None
         # Others may have added resources to the Node; for those that this agent measures, its own values count.
-        told = ((node or {}).get("status") or {}).get("allocatable") or {}
-        return rejection(pod, others, {**told, **self._context.allocatable}, node, self._abilities)
+        reported = ((node or {}).get("status") or {}).get("allocatable") or {}
+        return rejection(pod, others, {**reported, **self._context.allocatable}, node, self._abilities)
 
     def _admitted_pods(self) -> Iterator[Object]:
         """The pods that hold resources of the node."""

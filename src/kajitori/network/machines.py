@@ -44,8 +44,8 @@ def is_here(node: Object, own_name: str, network: ClusterNetwork) -> bool:
 def machine_of(node: Object, network: ClusterNetwork) -> str:
     """The address of a node's machine; "" while it is unknown. A joined machine has the address of its node."""
     family = FAMILIES[network.family]
-    if told := confirmed_address_of(node, family):
-        return told
+    if reported := confirmed_address_of(node, family):
+        return reported
     return "" if is_on_first(node, network) else internal_ip_of(node, family)
 
 

@@ -26,7 +26,7 @@ UNREACHABLE, NOT_READY = FAILURES = ("Unreachable", "NotReady")
 
 def lease_every_s(nodes: int) -> float:
     """The interval between renewals of a lease: that of kubelets, and longer from a hundred nodes on, so that a
-    thousand nodes make only fifty writes a second."""
+    thousand nodes make only fifty writes per second."""
     return min(20.0, max(10.0, nodes / 10))
 
 

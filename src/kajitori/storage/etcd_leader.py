@@ -20,10 +20,10 @@ FOUND_MAX_S = 3.0
 
 async def find_member(members: Members, clock: Clock, lost: str) -> str:
     """A member other than the lost one whose leader answers too; "" if nobody answers, or no leader stands in time."""
-    until_s, patience_s = clock.monotonic() + FOUND_MAX_S, FIRST_S
+    until_s, timeout_s = clock.monotonic() + FOUND_MAX_S, FIRST_S
     while True:
         responses: dict[str, pb.StatusResponse] = {}
-        asked = [asyncio.ensure_future(_ask(members, member, patience_s)) for member in members.all]
+        asked = [asyncio.ensure_future(_ask(members, member, timeout_s)) for member in members.all]
         try:
             for response in asyncio.as_completed(asked):
                 member, status = await response
@@ -34,10 +34,10 @@ async def find_member(members: Members, clock: Clock, lost: str) -> str:
         finally:
             for each in asked:
                 each.cancel()
-        is_hopeless = patience_s >= LAST_S and not responses.keys() - {lost}
+        is_hopeless = timeout_s >= LAST_S and not responses.keys() - {lost}
         if is_hopeless or clock.monotonic() >= until_s:
             return ""
-        patience_s = min(2 * patience_s, LAST_S)
+        timeout_s = min(2 * timeout_s, LAST_S)
         await clock.sleep(AGAIN_S)
 
 
@@ -54,9 +54,9 @@ def choose(responses: dict[str, pb.StatusResponse], count: int, lost: str) -> st
     return next(usable, "")
 
 
-async def _ask(members: Members, member: str, patience_s: float) -> tuple[str, pb.StatusResponse | None]:
+async def _ask(members: Members, member: str, timeout_s: float) -> tuple[str, pb.StatusResponse | None]:
     method, read = "/etcdserverpb.Maintenance/Status", pb.StatusResponse.FromString
     try:
-        return member, await members.call_to(member, method, pb.StatusRequest(), read, patience_s)
+        return member, await members.call_to(member, method, pb.StatusRequest(), read, timeout_s)
     except grpc.aio.AioRpcError:
         return member, None

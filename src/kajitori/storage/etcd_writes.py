@@ -68,7 +68,7 @@ class Writes:
 
         Raises OutcomeUnknown if the outcome stays unknown, and Unavailable if nothing was written.
         """
-        patience_s, rejections, until_s = SOON_S, 0, self.clock.monotonic() + WRITE_LIMIT_S
+        timeout_s, rejections, until_s = SOON_S, 0, self.clock.monotonic() + WRITE_LIMIT_S
         while True:
             self._count += 1
             attempt = _Attempt(f"{self._own}.{self._count} ".encode() + note, self._fence, self.calls.newest)
@@ -76,14 +76,14 @@ class Writes:
             try:
                 transaction = self._transaction(condition, change, key, attempt)
                 left_s = until_s - self.clock.monotonic()
-                reply = await self.calls.send("KV/Txn", transaction, pb.TxnResponse.FromString, min(patience_s, left_s))
+                reply = await self.calls.send("KV/Txn", transaction, pb.TxnResponse.FromString, min(timeout_s, left_s))
             except OutcomeUnknown:
                 await self._settle(attempt, until_s)
                 if attempt.found:
                     return attempt.found, None
                 if self.clock.monotonic() >= until_s:
                     raise Unavailable(_NOT_WRITTEN) from None
-                patience_s *= 2
+                timeout_s *= 2
                 continue
             except Full:
                 if await self._was_applied(attempt, until_s):

@@ -41,10 +41,10 @@ class RenewalScheduler:
         self._clock = clock
         self._renew = renew
         self._find = find
-        self._told = asyncio.Event()
+        self._reported = asyncio.Event()
 
     def check_now(self) -> None:
-        self._told.set()
+        self._reported.set()
 
     async def run(self) -> None:
         """Renew when a certificate is due, when the clock was put back, when this machine has an address that the API
@@ -52,10 +52,10 @@ class RenewalScheduler:
         renewed_s, due_s, named = self._clock.now(), 0.0, set(await self._find())
         while True:
             with suppress(TimeoutError):
-                await within(self._clock, CHECK_INTERVAL_S, self._told.wait())
+                await within(self._clock, CHECK_INTERVAL_S, self._reported.wait())
             addresses, now_s = set(await self._find()), self._clock.now()
-            if self._told.is_set() or not renewed_s <= now_s < due_s or not addresses <= named:
-                self._told.clear()
+            if self._reported.is_set() or not renewed_s <= now_s < due_s or not addresses <= named:
+                self._reported.clear()
                 renewed_s, named = now_s, addresses
                 due_s = await self._renew()
 
@@ -65,7 +65,7 @@ async def renew_in_process(layout: Layout, clock: Clock, restart: Callable[[str]
     command = renewal_command(layout)
     process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     try:
-        told, errors = await process.communicate()
+        reported, errors = await process.communicate()
     except asyncio.CancelledError:  # it must not write to a data directory that is removed or restored next
         try:
             await within(clock, FINISHED_WITHIN_S, process.wait())
@@ -74,7 +74,7 @@ async def renew_in_process(layout: Layout, clock: Clock, restart: Callable[[str]
             await process.wait()
         raise
     try:
-        found = json.loads(told)
+        found = json.loads(reported)
         for name in found["restart"]:
             logger.info("restarting %s for new certificates or a new IP address", name)
             await restart(name)

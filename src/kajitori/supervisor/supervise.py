@@ -283,8 +283,8 @@ def _signal_name(number: int) -> str:
 
 
 async def _ended_before(leaving: asyncio.Event, exited: asyncio.Future[int]) -> bool:
-    told = asyncio.ensure_future(leaving.wait())
-    waited: set[asyncio.Future[Any]] = {exited, told}
+    reported = asyncio.ensure_future(leaving.wait())
+    waited: set[asyncio.Future[Any]] = {exited, reported}
     await asyncio.wait(waited, return_when=asyncio.FIRST_COMPLETED)
-    told.cancel()
+    reported.cancel()
     return exited.done()

@@ -49,7 +49,7 @@ class SimulatedCluster:
         self._parts: list[asyncio.Task[None]] = []
 
     def client_of(self, user: str, *groups: str) -> LocalClient:
-        """A client with the rights that RBAC gives this user, such as `system:serviceaccount:default:operator`."""
+        """A client with the permissions that RBAC gives this user, such as `system:serviceaccount:default:operator`."""
         match user.split(":"):
             case ["system", "serviceaccount", namespace, _]:
                 groups = (*groups, "system:serviceaccounts", f"system:serviceaccounts:{namespace}")
@@ -106,7 +106,7 @@ class SimulatedCluster:
 async def simulated_cluster(
     nodes: Nodes = 3, heartbeat_s: float = 10.0, feature_gates: str = "", *, journal: bool = False
 ) -> AsyncIterator[SimulatedCluster]:
-    """Run an API server with RBAC and every admission plugin, all control loops, the scheduler, and simulated nodes,
+    """Run an API server with RBAC and every admission plugin, all controllers, the scheduler, and simulated nodes,
     whose pods are running at once and do nothing. Each run gives the same uids and names.
 
     `nodes` is a number, a list of node groups, or the path of a file with them. `feature_gates` is written as for

@@ -56,7 +56,7 @@ def test_the_whole_document_of_all_kinds_can_be_written_and_read_back() -> None:
     assert orjson.loads(text(extension, 2)) == [{"group": "", "kind": "Pod", "version": "v1"}]
 
 
-def test_operations_keep_their_parameters_and_answers() -> None:
+def test_operations_keep_their_parameters_and_responses() -> None:
     openapi = OpenApi(Registry(), "v1.36.2")
     path = entries(read(in_protobuf(openapi.v2()).body)[8][0], 2)["/api/v1/namespaces/{namespace}/pods"]
     create = read(path)[4][0]

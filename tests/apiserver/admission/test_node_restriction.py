@@ -1,4 +1,4 @@
-"""A node announces its name server and leaves the cluster, which upstream's nodes cannot."""
+"""A node announces its DNS server and leaves the cluster, which upstream's nodes cannot."""
 
 from pathlib import Path
 from typing import Any

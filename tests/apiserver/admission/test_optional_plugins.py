@@ -43,15 +43,15 @@ class Unreachable:
         raise CallFailed("there are no webhooks here")
 
 
-class Rights:
+class Permissions:
     """Jane's permissions: `verb plural[/subresource]`."""
 
-    def __init__(self, *rights: str) -> None:
-        self._rights = rights
+    def __init__(self, *permissions: str) -> None:
+        self._permissions = permissions
 
     def authorize(self, asked: Attributes) -> tuple[Verdict, str]:
         part = f"/{asked.subresource}" if asked.subresource else ""
-        allowed = f"{asked.verb} {asked.resource}{part}" in self._rights
+        allowed = f"{asked.verb} {asked.resource}{part}" in self._permissions
         return (Verdict.ALLOW if allowed else Verdict.NO_OPINION), ""
 
 
@@ -62,7 +62,7 @@ class World:
         self,
         *on: str,
         settings: PluginSettings | None = None,
-        rights: Rights | None = None,
+        permissions: Permissions | None = None,
         annotations: Mapping[str, str] | None = None,
     ) -> None:
         self.clock = VirtualClock()
@@ -71,7 +71,9 @@ class World:
         self.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "default", "namespace": "default"}})
         registry = Registry()
         ledger = QuotaLedger(self.objects, registry, self.clock)
-        around = AdmissionDependencies(self.objects, rights or Rights(), registry, Versions(registry), self.clock)
+        around = AdmissionDependencies(
+            self.objects, permissions or Permissions(), registry, Versions(registry), self.clock
+        )
         every = default_plugins(around, ledger, Unreachable(), random.Random(1), settings)
         self.chain = every.configured(frozenset(on), frozenset())
 
@@ -176,7 +178,9 @@ def test_block_owner_deletion_requires_permission_on_finalizers() -> None:
     World(plugin).admit(core.CONFIG_MAP, owned())
     with pytest.raises(Forbidden, match="refers to a resource you can't set finalizers on"):
         World(plugin).admit(core.CONFIG_MAP, owned(blockOwnerDeletion=True))
-    World(plugin, rights=Rights("update replicasets/finalizers")).admit(core.CONFIG_MAP, owned(blockOwnerDeletion=True))
+    World(plugin, permissions=Permissions("update replicasets/finalizers")).admit(
+        core.CONFIG_MAP, owned(blockOwnerDeletion=True)
+    )
     with pytest.raises(Forbidden, match="cannot find RESTMapping for APIVersion apps/v1 Kind Thing"):
         World(plugin).admit(core.CONFIG_MAP, owned(blockOwnerDeletion=True, kind="Thing"))
 
@@ -185,7 +189,7 @@ def test_changing_owner_references_requires_delete_permission() -> None:
     plugin, old = "OwnerReferencesPermissionEnforcement", {"metadata": {"name": "c"}}
     with pytest.raises(Forbidden, match="cannot set an ownerRef on a resource you can't delete"):
         World(plugin).admit(core.CONFIG_MAP, owned(), old)
-    World(plugin, rights=Rights("delete configmaps")).admit(core.CONFIG_MAP, owned(), old)
+    World(plugin, permissions=Permissions("delete configmaps")).admit(core.CONFIG_MAP, owned(), old)
 
 
 def test_namespace_is_auto_provisioned_or_must_exist() -> None:
@@ -253,7 +257,7 @@ def test_pod_security_defaults_apply_to_unlabelled_namespaces(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize(
-    ("text", "events", "told"),
+    ("text", "events", "reported"),
     [
         (CONFIGURATION.replace("baseline", "strict"), EVENTS, "'strict': must be one of privileged, baseline"),
         (CONFIGURATION.replace("a=b", "a"), EVENTS, "invalid selector"),
@@ -264,8 +268,8 @@ def test_pod_security_defaults_apply_to_unlabelled_namespaces(tmp_path: Path) ->
         (CONFIGURATION.replace("events.yaml", "none.yaml"), EVENTS, "none.yaml: No such file"),
     ],
 )
-def test_configuration_error_has_its_position(tmp_path: Path, text: str, events: str, told: str) -> None:
-    with pytest.raises(BadConfiguration, match=told):
+def test_configuration_error_has_its_position(tmp_path: Path, text: str, events: str, reported: str) -> None:
+    with pytest.raises(BadConfiguration, match=reported):
         settings_of(tmp_path, text, events)
 
 

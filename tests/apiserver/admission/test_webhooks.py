@@ -369,7 +369,7 @@ def shown(world: World) -> str:
     return exposition(world.around.metrics.families, open_metrics=False).decode()
 
 
-def test_answers_denials_and_failures_are_counted_under_upstreams_names() -> None:
+def test_responses_denials_and_failures_are_counted_under_upstreams_names() -> None:
     world = World()
     world.webhook("a.example.com", allow, mutating=True)
     world.webhook("b.example.com", lambda request: {"allowed": False, "status": {"code": 999}})

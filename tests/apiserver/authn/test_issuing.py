@@ -35,10 +35,10 @@ def test_certificates_that_are_not_yet_valid_are_reissued(tmp_path: Path) -> Non
     """The clock was a year ahead when the cluster was started, and has been corrected."""
     made = pki_files.ensure(tmp_path, ("api.test",), NOW_S)
     pki_files.ensure(tmp_path, ("api.test",), NOW_S + 366 * DAY_S)
-    mended = pki_files.ensure(tmp_path, ("api.test",), NOW_S + DAY_S)
-    begins, ends = span(mended.serving)
+    fixed = pki_files.ensure(tmp_path, ("api.test",), NOW_S + DAY_S)
+    begins, ends = span(fixed.serving)
     assert begins <= NOW_S + DAY_S < ends
-    assert mended.ca == made.ca
+    assert fixed.ca == made.ca
 
 
 def test_clock_reset_to_1970_does_not_shorten_certificates(tmp_path: Path) -> None:

@@ -155,7 +155,7 @@ def test_incomplete_webhook_response_authenticates_nobody(status: Any) -> None:
     assert found is None
 
 
-def test_audiences_of_a_webhooks_answer() -> None:
+def test_audiences_of_a_webhook_response() -> None:
     async def main() -> None:
         reviews = Reviews()
         tokens = WebhookTokens(reviews, ["me"], VirtualClock())

@@ -34,7 +34,7 @@ async def grant(world, user, *rules):
     await world.clock.settle()
 
 
-async def tell(world, user, **status):
+async def report(world, user, **status):
     response = await world.ask(user, "PATCH", f"{GROUP}/resourceclaims/c/status", {"status": status}, patch=True)
     return response.status, orjson.loads(response.body).get("message", "")
 
@@ -44,7 +44,7 @@ def test_allocation_requires_the_binding_permission(tmp_path):
         await world.make(f"{GROUP}/resourceclaims", claim("c"))
         await grant(world, "low", "patch resourceclaims/status")
         await grant(world, "binder", "patch resourceclaims/status", "patch resourceclaims/binding")
-        status, message = await tell(world, "low", allocation=ALLOCATED)
+        status, message = await report(world, "low", allocation=ALLOCATED)
         assert status == 422
         assert message == (
             'ResourceClaim.resource.k8s.io "c" is invalid: status.allocation: Forbidden: changing status.allocation or '
@@ -52,7 +52,7 @@ def test_allocation_requires_the_binding_permission(tmp_path):
             'resourceclaims.resource.k8s.io is forbidden: User "low" cannot patch resource "resourceclaims/binding" in '
             'API group "resource.k8s.io" at the cluster scope'
         )
-        assert (await tell(world, "binder", allocation=ALLOCATED))[0] == 200
+        assert (await report(world, "binder", allocation=ALLOCATED))[0] == 200
 
     within(tmp_path, scenario)
 
@@ -60,15 +60,15 @@ def test_allocation_requires_the_binding_permission(tmp_path):
 def test_driver_may_update_only_its_own_device_status(tmp_path):
     async def scenario(world):
         await world.make(f"{GROUP}/resourceclaims", claim("c"))
-        assert (await tell(world, "root", allocation=ALLOCATED))[0] == 200
+        assert (await report(world, "root", allocation=ALLOCATED))[0] == 200
         of_driver = "arbitrary-node:patch resourceclaims/driver"
         await grant(world, "low", "patch resourceclaims/status", f"{of_driver} other.example.com")
         await grant(world, "driver", "patch resourceclaims/status", f"{of_driver} gpu.example.com")
-        status, message = await tell(world, "low", devices=[DEVICE])
+        status, message = await report(world, "low", devices=[DEVICE])
         assert status == 422
         assert 'status.devices: Forbidden: changing status.devices requires resource="resourceclaims/driver"' in message
         assert 'User "low" cannot arbitrary-node:patch resource "resourceclaims/driver"' in message
-        assert (await tell(world, "driver", devices=[DEVICE]))[0] == 200
+        assert (await report(world, "driver", devices=[DEVICE]))[0] == 200
 
     within(tmp_path, scenario)
 

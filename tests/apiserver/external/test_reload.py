@@ -21,7 +21,7 @@ from kajitori.kit.files import replace_file
 from kajitori.kit.inotify import DirectoryWatch
 
 
-class Told:
+class Reported:
     """A watch of directories that reports a change when the test says so."""
 
     def __init__(self, *directories: Path) -> None:
@@ -34,13 +34,13 @@ class Told:
         await self._changed.wait()
         self._changed.clear()
 
-    def __enter__(self) -> "Told":
+    def __enter__(self) -> "Reported":
         return self
 
     def __exit__(self, *reason: object) -> None: ...
 
 
-def untold(*directories: Path) -> Told:
+def untold(*directories: Path) -> Reported:
     raise OSError(24, "inotify: too many watches on this machine")
 
 
@@ -54,7 +54,7 @@ class World:
         self.taken: list[bytes] = []
         self.metrics = ReloadMetrics("authorization_config_controller", self.clock, b"one")
         self.reload = Reload("f", (self.file,), self.take_up, self.metrics)
-        self.watch = Told()
+        self.watch = Reported()
         self.task = asyncio.create_task(Reloader([self.reload], self.clock, lambda *_: self.watch).run())
 
     def write(self, content: bytes) -> None:
@@ -102,7 +102,7 @@ def test_changed_file_is_reloaded_immediately_and_only_then(tmp_path: Path) -> N
 
 def test_polling_finds_a_change_that_inotify_missed(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
-        for watched in (lambda *_: Told(), untold):
+        for watched in (lambda *_: Reported(), untold):
             taken: list[bytes] = []
 
             async def take_up(taken: list[bytes] = taken) -> None:

@@ -216,7 +216,7 @@ def test_trickled_header_bytes_do_not_extend_the_timeout():
     assert written.startswith(b"HTTP/1.1 408 ")
 
 
-def test_a_flood_of_pipelined_requests_is_read_no_faster_than_it_is_answered():
+def test_a_flood_of_pipelined_requests_is_read_no_faster_than_it_is_served():
     async def main():
         server, transport = Server(), Transport()
         connection = HttpConnection(server)

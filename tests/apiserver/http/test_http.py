@@ -111,7 +111,7 @@ async def chunks(reader):
     await reader.readline()
 
 
-def test_many_requests_on_one_connection_are_answered_in_order():
+def test_many_requests_on_one_connection_are_served_in_order():
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"".join(b"GET /%d HTTP/1.1\r\nHost: x\r\n\r\n" % i for i in range(40)))

@@ -80,7 +80,7 @@ def test_conflicts_are_reported_before_identity_mismatches(in_cluster):
     in_cluster(scenario)
 
 
-def test_what_is_applied_anew_is_nobody_elses(in_cluster):
+def test_what_is_applied_again_is_nobody_elses(in_cluster):
     async def scenario(plane):
         path = f"{MAPS}/a?fieldManager=m"
         status, _, response = await send(plane, "PATCH", path, config(name="a", uid="x"), APPLY)
@@ -156,7 +156,7 @@ def test_list_kind_is_rejected_as_a_different_known_kind(in_cluster):
 
 
 @pytest.mark.parametrize(
-    ("media", "body", "told"),
+    ("media", "body", "reported"),
     [
         ("merge-patch", b'{"data":{"a":"1","a":"2"},"zz":1}', ['duplicate field "data.a"', 'unknown field "zz"']),
         ("strategic-merge-patch", b'{"data":{"a":"1","a":"2"}}', ['duplicate field "data.a"']),
@@ -167,16 +167,16 @@ def test_list_kind_is_rejected_as_a_different_known_kind(in_cluster):
         ),
     ],
 )
-def test_a_patch_that_repeats_a_key_is_rejected_when_strict(in_cluster, media, body, told):
+def test_a_patch_that_repeats_a_key_is_rejected_when_strict(in_cluster, media, body, reported):
     async def scenario(plane):
         path, content_type = f"{MAPS}/m", f"application/{media}+json"
         await send(plane, "POST", MAPS, {"metadata": {"name": "m"}}, "application/json")
         status, _, response = await send(plane, "PATCH", f"{path}?fieldValidation=Strict", body, content_type)
         assert status == 422
-        assert response["message"].endswith(f"strict decoding error: {', '.join(told)}")
+        assert response["message"].endswith(f"strict decoding error: {', '.join(reported)}")
         status, warned, response = await send(plane, "PATCH", path, body, content_type)
         assert (status, response["data"]["a"]) == (200, "2")
-        assert told[-1].replace('"', '\\"') in warned[0]
+        assert reported[-1].replace('"', '\\"') in warned[0]
         status, warned, _ = await send(plane, "PATCH", f"{path}?fieldValidation=Ignore", body, content_type)
         assert (status, warned) == (200, [])
 

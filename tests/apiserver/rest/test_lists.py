@@ -304,7 +304,7 @@ CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
         ("PATCH", f"{CONFIG_MAPS}/c00", 415),
     ],
 )
-def test_odd_options_are_answered_as_upstream_answers_them(in_cluster, method, path, status):
+def test_odd_options_get_upstreams_responses(in_cluster, method, path, status):
     async def scenario(plane):
         await fill(plane, 1)
         body = b"{}" if method in ("POST", "PUT", "PATCH") else b""

@@ -37,7 +37,7 @@ def test_data_is_delivered_incrementally_and_ends_with_fin():
     assert received(session, SpdySession.data(5, b"", ended=True)) == [Data(5, b"", True)]
 
 
-def test_pings_are_answered_and_a_reset_stream_has_ended():
+def test_pings_are_acknowledged_and_a_reset_stream_has_ended():
     session = SpdySession()
     assert received(session, control(6, b"\0\0\0\6")) == [] and session.replies == control(6, b"\0\0\0\6")
     assert received(session, control(6, b"\0\0\0\7") + control(6, b"")) == []

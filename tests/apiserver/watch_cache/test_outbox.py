@@ -14,13 +14,13 @@ class Crowd:
     def __init__(self, size: int, *, has_single_line: bool = True) -> None:
         self._left = size
         self.has_single_line = has_single_line
-        self.told = 0
+        self.reported = 0
 
     def send(self, room: int) -> int:
-        told = min(room, self._left)
-        self._left -= told
-        self.told += told
-        return told
+        reported = min(room, self._left)
+        self._left -= reported
+        self.reported += reported
+        return reported
 
 
 async def turn() -> None:
@@ -35,17 +35,17 @@ def run(test: Callable[[VirtualClock, Outbox], Awaitable[None]]) -> None:
     asyncio.run(main())
 
 
-async def tell_many(outbox: Outbox) -> None:
+async def report_many(outbox: Outbox) -> None:
     """Runs one round with many watchers, so that a round that begins soon after it may rest."""
-    await tell(outbox, MANY + 1)
+    await report(outbox, MANY + 1)
 
 
-async def tell(outbox: Outbox, size: int) -> None:
+async def report(outbox: Outbox, size: int) -> None:
     crowd = Crowd(size)
     outbox.add(crowd)
     for _ in range(size // WATCHERS_PER_TURN + 2):
         await turn()
-    assert crowd.told == size
+    assert crowd.reported == size
 
 
 def test_large_fan_out_is_spread_over_loop_iterations() -> None:
@@ -53,13 +53,13 @@ def test_large_fan_out_is_spread_over_loop_iterations() -> None:
         first, second = Crowd(WATCHERS_PER_TURN + 1), Crowd(WATCHERS_PER_TURN)
         outbox.add(first)
         outbox.add(second)
-        for told in (
+        for reported in (
             (WATCHERS_PER_TURN, 0),
             (WATCHERS_PER_TURN + 1, WATCHERS_PER_TURN - 1),
             (WATCHERS_PER_TURN + 1, WATCHERS_PER_TURN),
         ):
             await turn()
-            assert (first.told, second.told) == told
+            assert (first.reported, second.reported) == reported
 
     run(test)
 
@@ -71,59 +71,59 @@ def test_watcher_added_during_a_round_is_served_in_the_next() -> None:
         await turn()
         outbox.add(late)
         await turn()
-        assert (crowd.told, late.told) == (WATCHERS_PER_TURN + 1, 0)
+        assert (crowd.reported, late.reported) == (WATCHERS_PER_TURN + 1, 0)
         for _ in range(2):
             await turn()
-        assert late.told == 1
+        assert late.reported == 1
 
     run(test)
 
 
 def test_round_after_a_large_round_pauses_a_bounded_number_of_times() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
-        await tell_many(outbox)
+        await report_many(outbox)
         crowd = Crowd((PAUSES_MAX + 3) * WATCHERS_PER_TURN)
         outbox.add(crowd)
         await turn()
         for rests in range(PAUSES_MAX):
-            assert crowd.told == (rests + 1) * WATCHERS_PER_TURN
+            assert crowd.reported == (rests + 1) * WATCHERS_PER_TURN
             await clock.advance(PAUSE_S * 0.9)
-            assert crowd.told == (rests + 1) * WATCHERS_PER_TURN
+            assert crowd.reported == (rests + 1) * WATCHERS_PER_TURN
             await clock.advance(PAUSE_S * 0.11)
         for _ in range(2):
             await turn()
-        assert crowd.told == (PAUSES_MAX + 3) * WATCHERS_PER_TURN
+        assert crowd.reported == (PAUSES_MAX + 3) * WATCHERS_PER_TURN
 
     run(test)
 
 
 def test_paused_round_resumes_when_more_events_are_pending() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
-        await tell_many(outbox)
+        await report_many(outbox)
         crowd = Crowd(5 * WATCHERS_PER_TURN, has_single_line=False)
         outbox.add(crowd)
         for turns in range(3):
             await turn()
-            assert crowd.told == (turns + 1) * WATCHERS_PER_TURN
+            assert crowd.reported == (turns + 1) * WATCHERS_PER_TURN
         crowd.has_single_line = True
         for _ in range(3):
             await turn()
-        assert crowd.told == 4 * WATCHERS_PER_TURN
+        assert crowd.reported == 4 * WATCHERS_PER_TURN
         await clock.advance(PAUSE_S)
-        assert crowd.told == 5 * WATCHERS_PER_TURN
+        assert crowd.reported == 5 * WATCHERS_PER_TURN
 
     run(test)
 
 
 def test_infrequent_changes_are_delivered_without_pauses() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
-        await tell_many(outbox)
+        await report_many(outbox)
         await clock.advance(BUSY_S)
         crowd = Crowd(3 * WATCHERS_PER_TURN)
         outbox.add(crowd)
         for _ in range(3):
             await turn()
-        assert crowd.told == 3 * WATCHERS_PER_TURN
+        assert crowd.reported == 3 * WATCHERS_PER_TURN
 
     run(test)
 
@@ -131,7 +131,7 @@ def test_infrequent_changes_are_delivered_without_pauses() -> None:
 def test_small_round_does_not_delay_the_next() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         for _ in range(3):
-            await tell(outbox, MANY)
+            await report(outbox, MANY)
 
     run(test)
 
@@ -142,6 +142,6 @@ def test_few_watchers_are_served_without_delay() -> None:
             small = Crowd(WATCHERS_PER_TURN - 1)
             outbox.add(small)
             await turn()
-            assert small.told == WATCHERS_PER_TURN - 1
+            assert small.reported == WATCHERS_PER_TURN - 1
 
     run(test)

@@ -66,7 +66,7 @@ class Follower:
         self.namespace = self.selection.pop("namespace", None)
         self.held = None
         self.last = 0
-        self.told = []
+        self.reported = []
         self.gaps = []
 
     async def run(self, client):
@@ -99,7 +99,7 @@ class Follower:
 
     def take(self, event, revision):
         key = identity(event.object)
-        self.told.append(revision)
+        self.reported.append(revision)
         assert (key in self.held) == (event.type != "ADDED"), f"{event.type} of {key} at {revision}"
         if event.type == "DELETED":
             del self.held[key]
@@ -109,7 +109,7 @@ class Follower:
     def check(self, listed):
         assert self.held == {identity(obj): obj for obj in listed.items}
         if not self.selection and self.namespace is None:
-            missed = {revision for revision, _ in self.ledger.written} - set(self.told)
+            missed = {revision for revision, _ in self.ledger.written} - set(self.reported)
             assert all(any(low < revision <= high for low, high in self.gaps) for revision in missed)
 
 
@@ -215,7 +215,7 @@ async def config_map(client, name, **metadata):
     return await client.create(CONFIG_MAP, {"metadata": {"name": name, "namespace": "default", **metadata}})
 
 
-async def told(world, revision, count=0, **selection):
+async def reported(world, revision, count=0, **selection):
     """The first `count` events after a revision as (type, name); without `count`, all that exist now."""
     found = []
     watch = world.client.watch(CONFIG_MAP, "default", resource_version=revision, **selection)
@@ -248,8 +248,8 @@ def test_sqlite_serves_history_from_before_a_restart(tmp_path):
         await storage.close()
         storage = await SqliteStorage.open(tmp_path / "state.db")
         async with served(storage) as world:
-            assert await told(world, before, 4) == WRITTEN
-            assert await told(world, before, 2, label_selector="x=1") == [("ADDED", "a"), ("DELETED", "a")]
+            assert await reported(world, before, 4) == WRITTEN
+            assert await reported(world, before, 2, label_selector="x=1") == [("ADDED", "a"), ("DELETED", "a")]
         await storage.close()
 
     asyncio.run(main())
@@ -275,7 +275,7 @@ def test_history_is_loaded_once_for_all_watchers():
             return await history(prefix, *rest)
 
         storage.history = counted
-        assert await asyncio.gather(*(told(world, before, 4) for _ in range(5))) == [WRITTEN] * 5
+        assert await asyncio.gather(*(reported(world, before, 4) for _ in range(5))) == [WRITTEN] * 5
         assert asked == ["/registry/core/configmaps/"]
 
     restarted(scenario)
@@ -285,7 +285,7 @@ def test_compacted_revision_forces_a_relist():
     async def scenario(world, storage, before):
         await storage.compact(storage.known_revision())
         with pytest.raises(Expired, match="too old resource version"):
-            await told(world, before, 4)
+            await reported(world, before, 4)
 
     restarted(scenario)
 
@@ -294,10 +294,10 @@ def test_history_beyond_the_cache_limit_forces_a_relist_and_is_not_read_twice(mo
     async def scenario(world, storage, before):
         monkeypatch.setattr(kind_cache, "HISTORY_EVENTS", 3)
         with pytest.raises(Expired):
-            await told(world, before, 4)
+            await reported(world, before, 4)
         monkeypatch.setattr(storage, "history", None)
         with pytest.raises(Expired):
-            await told(world, before, 4)
+            await reported(world, before, 4)
 
     restarted(scenario)
 
@@ -309,13 +309,13 @@ def test_unavailable_history_forces_a_relist(monkeypatch):
 
         monkeypatch.setattr(storage, "history", ill)
         with pytest.raises(Expired):
-            await told(world, before, 4)
+            await reported(world, before, 4)
 
         async def silent(*asked):
             await asyncio.Event().wait()
 
         monkeypatch.setattr(storage, "history", silent)
-        waiting = [asyncio.ensure_future(told(world, before, 4)) for _ in range(3)]
+        waiting = [asyncio.ensure_future(reported(world, before, 4)) for _ in range(3)]
         await world.clock.advance(events_before_start.TIMEOUT_S)
         for one in waiting:
             with pytest.raises(Expired):
@@ -326,11 +326,11 @@ def test_unavailable_history_forces_a_relist(monkeypatch):
 
 def test_expired_history_is_not_fetched_again():
     async def scenario(world, storage, before):
-        assert await told(world, before, 4) == WRITTEN
+        assert await reported(world, before, 4) == WRITTEN
         await world.clock.advance(kind_cache.HISTORY_S + 1)
         await config_map(world.client, "later")
         await world.clock.settle()
         with pytest.raises(Expired):
-            await told(world, before, 4)
+            await reported(world, before, 4)
 
     restarted(scenario)

@@ -19,7 +19,7 @@ class Member:
     def __init__(self, group: WatchGroup, is_live: bool = True) -> None:
         self.at = 0
         self.is_live = is_live
-        self.told: list[bytes] = []
+        self.reported: list[bytes] = []
         self.writes = 0
         self.expired = ""
         self.closed = False
@@ -30,7 +30,7 @@ class Member:
         while self.at < self._group.end:
             lines = self._group.lines(self.at)
             self.at += len(lines)
-            self.told += lines
+            self.reported += lines
             self.writes += 1
 
     def expire(self, message: str) -> None:
@@ -85,7 +85,7 @@ def test_every_watcher_gets_every_event_once_and_in_order(size: int) -> None:
             stage.show(number)
             await asyncio.sleep(0)
         await stage.settle()
-        assert all(member.told == lines(*range(1, 20)) for member in members)
+        assert all(member.reported == lines(*range(1, 20)) for member in members)
 
     run(test)
 
@@ -126,7 +126,7 @@ def test_late_watcher_gets_only_later_events() -> None:
         late = Member(stage.group)  # before the first line was sent
         stage.show(2)
         await stage.settle()
-        assert early.told == lines(1, 2) and late.told == lines(2)
+        assert early.reported == lines(1, 2) and late.reported == lines(2)
 
     run(test)
 
@@ -138,9 +138,9 @@ def test_slow_watcher_blocks_nobody_and_misses_nothing() -> None:
         await stage.settle()
         stage.show(2)
         await stage.settle()
-        assert quick.told == lines(1, 2) and not slow.told
+        assert quick.reported == lines(1, 2) and not slow.reported
         slow.catch_up()
-        assert slow.told == lines(1, 2)
+        assert slow.reported == lines(1, 2)
 
     run(test)
 
@@ -154,7 +154,7 @@ def test_large_lines_are_not_kept_for_a_slow_watcher(monkeypatch: pytest.MonkeyP
             stage.show(number)
             await stage.settle()
         assert "fell 4 events behind" in slow.expired
-        assert quick.told == lines(*range(1, 10)) and not quick.expired
+        assert quick.reported == lines(*range(1, 10)) and not quick.expired
         assert stage.group.held == 0
 
     run(test)
@@ -169,7 +169,7 @@ def test_watcher_too_far_behind_expires_and_others_continue(monkeypatch: pytest.
             stage.show(number)
             await stage.settle()
         assert "fell 4 events behind" in slow.expired
-        assert quick.told == lines(*range(1, 11)) and not quick.expired
+        assert quick.reported == lines(*range(1, 11)) and not quick.expired
 
     run(test)
 
@@ -181,7 +181,7 @@ def test_backlog_larger_than_the_buffer_is_sent_in_chunks(monkeypatch: pytest.Mo
         member = Member(stage.group)
         stage.show(1, 2, 3, 4, 5)
         await stage.settle()
-        assert member.told == lines(1, 2, 3, 4, 5) and member.writes == 3
+        assert member.reported == lines(1, 2, 3, 4, 5) and member.writes == 3
 
     run(test)
 
@@ -194,7 +194,7 @@ def test_failed_watcher_is_closed_and_others_still_get_events() -> None:
         await stage.settle()
         stage.show(2)
         await stage.settle()
-        assert broken.closed and whole.told == lines(1, 2)
+        assert broken.closed and whole.reported == lines(1, 2)
 
     run(test)
 

@@ -13,15 +13,15 @@ from kajitori.network.errors import AddressTaken
 
 def during(scenario: Callable[[Parts, VirtualClock, list[str]], Awaitable[None]]) -> None:
     async def main() -> None:
-        clock, told = VirtualClock(), list[str]()
-        await scenario(Parts(clock, lambda name, why: told.append(f"{name}: {why}")), clock, told)
+        clock, reported = VirtualClock(), list[str]()
+        await scenario(Parts(clock, lambda name, why: reported.append(f"{name}: {why}")), clock, reported)
 
     asyncio.run(main())
 
 
 @pytest.mark.parametrize("failure", [TypeError("encrypted"), OSError(28, "No space left on device"), None])
 def test_failed_service_restarts_with_backoff(failure: Exception | None) -> None:
-    async def scenario(parts: Parts, clock: VirtualClock, told: list[str]) -> None:
+    async def scenario(parts: Parts, clock: VirtualClock, reported: list[str]) -> None:
         starts: list[float] = []
 
         async def part() -> None:
@@ -37,14 +37,14 @@ def test_failed_service_restarts_with_backoff(failure: Exception | None) -> None
         assert pauses[-1] == 60
         assert not task.done()
         assert "the Ingress" in parts.failing
-        assert len(told) == len(starts)
+        assert len(reported) == len(starts)
         task.cancel()
 
     during(scenario)
 
 
 def test_recovered_service_is_healthy_and_resets_its_backoff() -> None:
-    async def scenario(parts: Parts, clock: VirtualClock, told: list[str]) -> None:
+    async def scenario(parts: Parts, clock: VirtualClock, reported: list[str]) -> None:
         lives = iter([0.0, 0.0, 100.0, 0.0, 1000.0])
         starts: list[float] = []
 
@@ -65,7 +65,7 @@ def test_recovered_service_is_healthy_and_resets_its_backoff() -> None:
 
 
 def test_node_readiness_waits_for_services_except_one_that_keeps_failing() -> None:
-    async def scenario(parts: Parts, clock: VirtualClock, told: list[str]) -> None:
+    async def scenario(parts: Parts, clock: VirtualClock, reported: list[str]) -> None:
         async def taken() -> None:
             raise AddressTaken("cluster DNS", "10.89.0.1", 53, "Address already in use")
 
@@ -81,8 +81,8 @@ def test_node_readiness_waits_for_services_except_one_that_keeps_failing() -> No
         ready.set()
         await clock.settle()
         assert waiting.done()
-        assert len(told) >= FAILURES_MAX
-        assert "ss -lnp" in told[0]
+        assert len(reported) >= FAILURES_MAX
+        assert "ss -lnp" in reported[0]
         keeping.cancel()
 
     during(scenario)

@@ -25,14 +25,14 @@ def test_condition_is_set_on_a_problem_and_cleared_on_recovery() -> None:
             assert await found() is None
             failing["the Ingress"] = "port 80 is taken"
             condition.changed()
-            told = await found()
-            assert told is not None
-            assert (told["status"], told["message"]) == ("True", "the Ingress: port 80 is taken")
+            reported = await found()
+            assert reported is not None
+            assert (reported["status"], reported["message"]) == ("True", "the Ingress: port 80 is taken")
             failing.clear()
             condition.changed()
-            told = await found()
-            assert told is not None
-            assert told["status"] == "False"
+            reported = await found()
+            assert reported is not None
+            assert reported["status"] == "False"
             task.cancel()
 
     asyncio.run(main())

@@ -1,4 +1,4 @@
-"""The control loops' options, from the command line through the record to their effect."""
+"""The controllers' options, from the command line through the record to their effect."""
 
 import sys
 from pathlib import Path
@@ -161,10 +161,10 @@ def test_error_names_the_option_and_the_fix(option: str, message: str) -> None:
 
 def test_configz_uses_upstreams_names() -> None:
     given = ("--cluster-cidr=10.1.0.0/16", "--node-monitor-grace-period=1m", "--controllers=*,-ttl")
-    told = in_force(read_settings(given), {"job-controller": 7, "endpoint-slice-controller": 20})
-    assert told["apiVersion"] == "kubecontrollermanager.config.k8s.io/v1alpha1"
-    assert told["Generic"]["Controllers"] == ["*", "-ttl"]
-    assert told["KubeCloudShared"]["ClusterCIDR"] == "10.1.0.0/16"
-    assert told["NodeLifecycleController"]["NodeMonitorGracePeriod"] == "1m0s"
-    assert told["JobController"] == {"ConcurrentJobSyncs": 7}
-    assert told["EndpointSliceController"] == {"ConcurrentServiceEndpointSyncs": 20, "MaxEndpointsPerSlice": 100}
+    reported = in_force(read_settings(given), {"job-controller": 7, "endpoint-slice-controller": 20})
+    assert reported["apiVersion"] == "kubecontrollermanager.config.k8s.io/v1alpha1"
+    assert reported["Generic"]["Controllers"] == ["*", "-ttl"]
+    assert reported["KubeCloudShared"]["ClusterCIDR"] == "10.1.0.0/16"
+    assert reported["NodeLifecycleController"]["NodeMonitorGracePeriod"] == "1m0s"
+    assert reported["JobController"] == {"ConcurrentJobSyncs": 7}
+    assert reported["EndpointSliceController"] == {"ConcurrentServiceEndpointSyncs": 20, "MaxEndpointsPerSlice": 100}

@@ -89,7 +89,7 @@ def test_a_lost_lease_ends_the_process_with_a_reason(tmp_path: Path) -> None:
 
 
 def test_component_in_a_shared_process_stands_by_after_losing_its_lease(tmp_path: Path) -> None:
-    """Upstream's scheduler then ends its own process, but never the control loops."""
+    """Upstream's scheduler then ends its own process, but never the controllers."""
     acting: list[str] = []
 
     async def act() -> None:

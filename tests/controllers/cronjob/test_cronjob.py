@@ -267,6 +267,6 @@ def test_suspended_cronjob_is_idle_and_a_bad_time_zone_is_reported(loops: Any) -
 
 def test_impossible_schedule_is_reported() -> None:
     decision = decide(make_cronjob("59 23 31 2 *"), "2024-01-01T00:05:00")
-    told = "invalid schedule: 59 23 31 2 * : time difference between two schedules is less than 1 second"
-    assert decision.events == [("Warning", "InvalidSchedule", told)]
+    reported = "invalid schedule: 59 23 31 2 * : time difference between two schedules is less than 1 second"
+    assert decision.events == [("Warning", "InvalidSchedule", reported)]
     assert (decision.start_s, decision.again_s) == (None, None)

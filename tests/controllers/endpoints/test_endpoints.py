@@ -370,9 +370,9 @@ def test_mirroring_is_limited_to_one_slice_of_a_thousand_addresses(loops: Any) -
         (found,) = loops.api.all(ENDPOINT_SLICE)
         assert len(found["endpoints"]) == 1000
         assert all(each["conditions"]["ready"] for each in found["endpoints"])
-        told = "A max of 1000 addresses can be mirrored to EndpointSlices per Endpoints subset. "
-        told += "2 addresses were skipped"
-        assert f"TooManyAddressesToMirror: {told}" in loops.api.events()
+        reported = "A max of 1000 addresses can be mirrored to EndpointSlices per Endpoints subset. "
+        reported += "2 addresses were skipped"
+        assert f"TooManyAddressesToMirror: {reported}" in loops.api.events()
 
     loops.run([EndpointSliceMirroringController], scenario)
 

@@ -179,8 +179,8 @@ def test_pending_claim_event_is_repeated_before_it_expires(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName=""))
         await loops.settle(3 * 3600)
-        told = [parse_timestamp(event["lastTimestamp"]) for event in loops.api.all(EVENT)]
-        assert loops.clock.now() - max(told) < 3600
+        reported = [parse_timestamp(event["lastTimestamp"]) for event in loops.api.all(EVENT)]
+        assert loops.clock.now() - max(reported) < 3600
 
     loops.run(LOOPS, scenario)
 

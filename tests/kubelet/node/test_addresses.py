@@ -17,8 +17,8 @@ def test_a_node_keeps_one_address_of_each_family_with_every_heartbeat(tmp_path: 
             await node.start()
             await plane.virtual.advance(600)
             (found,) = (await plane.client.list(NODE)).items
-            told = [each["address"] for each in found["status"]["addresses"] if each["type"] == "InternalIP"]
-            assert told == ["192.0.2.1", "2001:db8::1"]
+            reported = [each["address"] for each in found["status"]["addresses"] if each["type"] == "InternalIP"]
+            assert reported == ["192.0.2.1", "2001:db8::1"]
             await node.stop()
 
     asyncio.run(main())

@@ -235,9 +235,9 @@ def test_memory_pressure_evicts_one_pod_at_a_time():
             await node.advance(30)
             assert [(await node.pod(name))["status"]["phase"] for name in sizes] == ["Running", "Running", "Failed"]
             await node.kubelet._context.events.flush()
-            told = [
+            reported = [
                 e for e in (await node.client.list(EVENT, "default")).items if e["reason"] == "EvictionThresholdMet"
             ]
-            assert told[0]["message"] == "Attempting to reclaim memory"
+            assert reported[0]["message"] == "Attempting to reclaim memory"
 
     asyncio.run(main())

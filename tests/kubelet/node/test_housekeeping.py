@@ -115,15 +115,15 @@ def test_pod_above_its_storage_limit_is_evicted_at_the_next_check(tmp_path):
     volume = config.pod_dir("u") / "volumes" / "kubernetes.io~empty-dir" / "v"
     volume.mkdir(parents=True)
     (volume / "file").write_bytes(b"x" * 2 * MIB)
-    told, stopped = [], []
+    reported, stopped = [], []
     worker = SimpleNamespace(
         state=PodState(writer(size_limit="1Mi")),
-        record_event=lambda *words: told.append(words),
+        record_event=lambda *words: reported.append(words),
         stop=stopped.append,
     )
     clock = VirtualClock()
     asyncio.run(Housekeeping(config, FakeRuntime(clock), clock, lambda: [worker])._hold_to_limits())
-    assert told == [("Warning", "Evicted", 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". ')]
+    assert reported == [("Warning", "Evicted", 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". ')]
     assert [end.reason for end in stopped] == ["Evicted"]
 
 

@@ -102,8 +102,8 @@ def test_a_claim_learns_that_its_volume_has_grown_while_a_pod_uses_it(tmp_path: 
             assert (await node.pod())["status"]["phase"] == "Running"
             assert await _grow(node) == "2Gi"
             assert (await node.reasons()).count("FileSystemResizeSuccessful") == 2
-            told = {e["message"]: e["involvedObject"]["kind"] for e in (await node.client.list(EVENT)).items}
-            assert 'MountVolume.NodeExpandVolume succeeded for volume "disk" node-a' in told
+            reported = {e["message"]: e["involvedObject"]["kind"] for e in (await node.client.list(EVENT)).items}
+            assert 'MountVolume.NodeExpandVolume succeeded for volume "disk" node-a' in reported
 
     asyncio.run(scenario())
 
@@ -124,9 +124,11 @@ def test_failed_expansion_is_reported_and_retried_with_backoff(tmp_path: Path, m
             await node.advance(30)
             assert 4 <= len(tries) <= 8
             await node.reasons()
-            told = [e["message"] for e in (await node.client.list(EVENT)).items if e["reason"] == "VolumeResizeFailed"]
+            reported = [
+                e["message"] for e in (await node.client.list(EVENT)).items if e["reason"] == "VolumeResizeFailed"
+            ]
             why = "resize of device /dev/sdb failed: exit status 1. resize2fs output: no"
-            assert told == [f'NodeExpandVolume.NodeExpandVolume failed for volume "disk" : {why}']
+            assert reported == [f'NodeExpandVolume.NodeExpandVolume failed for volume "disk" : {why}']
 
     asyncio.run(scenario())
 

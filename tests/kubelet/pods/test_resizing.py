@@ -116,12 +116,12 @@ def test_resize_that_does_not_fit_is_pending():
         assert condition_of(await node.pod(), "PodResizePending") == condition
         await resize(node, "100m")
         assert condition_of(await node.pod(), "PodResizePending") is None
-        assert await told(node) == [("ResizeDeferred", "Pod resize OutOfcpu", 2)]
+        assert await reported(node) == [("ResizeDeferred", "Pod resize OutOfcpu", 2)]
 
     scenario(steps)
 
 
-async def told(node):
+async def reported(node):
     """The events about resizes: reason, first words, and generation."""
     await node.reasons()
     events = (await node.client.list(EVENT, "default")).items
@@ -133,14 +133,14 @@ async def told(node):
 def test_resize_steps_are_reported_as_events():
     async def steps(node):
         await node.create(pod_object(containers=sized("100m")))
-        assert await told(node) == []
+        assert await reported(node) == []
         await resize(node, "200m")
         steps = [("ResizeCompleted", "Pod resize completed", 2), ("ResizeStarted", "Pod resize started", 2)]
-        assert await told(node) == steps
+        assert await reported(node) == steps
         patch = {"spec": {"containers": [{"name": "main", "image": "app:2"}]}}
         await node.client.patch(POD, "web", patch, "default", patch_type=PatchType.STRATEGIC)
         await node.advance(60)
-        assert await told(node) == steps
+        assert await reported(node) == steps
 
     scenario(steps)
 

@@ -124,8 +124,12 @@ def test_container_missing_from_the_runtime_counts_as_terminated(policy, phase, 
         del node.runtime.found[node.runtime.running("main").id]
         await node.advance(60)
         pod, status = await node.pod(), await node.container()
-        told = status["state"].get("terminated") or status["lastState"]["terminated"]
-        assert (pod["status"]["phase"], told["reason"], told["exitCode"]) == (phase, "ContainerStatusUnknown", 137)
+        reported = status["state"].get("terminated") or status["lastState"]["terminated"]
+        assert (pod["status"]["phase"], reported["reason"], reported["exitCode"]) == (
+            phase,
+            "ContainerStatusUnknown",
+            137,
+        )
         assert (len(node.runtime.done("create_container")), status["restartCount"]) == (runs, runs - 1)
 
     scenario(steps)

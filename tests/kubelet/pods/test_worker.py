@@ -470,9 +470,9 @@ def test_missing_csi_driver_blocks_the_pod_with_upstreams_message():
         )
         context = node.kubelet._context
         await context.events.flush()
-        told = [event["message"] for event in (await node.client.list(EVENT, "default")).items]
+        reported = [event["message"] for event in (await node.client.list(EVENT, "default")).items]
         why = "driver name disks.example.com not found in the list of registered CSI drivers"
-        assert any(message.endswith(why) for message in told)
+        assert any(message.endswith(why) for message in reported)
         assert node.runtime.done("run_sandbox") == []
 
     scenario(steps)

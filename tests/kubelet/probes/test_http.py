@@ -100,12 +100,12 @@ def test_a_redirect_to_another_host_keeps_no_host_header():
 
 def hook(port, scheme):
     handler = {"httpGet": {"host": "127.0.0.1", "port": port, "path": "/started", "scheme": scheme}}
-    told = []
+    reported = []
 
     async def run():
         target = HookTarget("c", {"name": "main"}, "web_default(u)", "")
-        await run_hook(handler, target, None, SystemClock(), lambda reason, message: told.append(reason))
-        return told
+        await run_hook(handler, target, None, SystemClock(), lambda reason, message: reported.append(reason))
+        return reported
 
     return run()
 

@@ -164,8 +164,8 @@ def test_registry_gets_the_providers_credentials(tmp_path: Path) -> None:
         images = Images(runtime, clock, Accounts(), config, metrics)
         await images.ensure(POD, f"{IMAGE}:1", "", lambda type_, reason, message: None)
         assert runtime.done("pull_image") == [(f"{IMAGE}:1", "ann")]
-        told = {family.name: family for family in metrics.families()}
-        assert [labels for labels, _ in told["kubelet_credential_provider_plugin_duration"].read()] == [
+        reported = {family.name: family for family in metrics.families()}
+        assert [labels for labels, _ in reported["kubelet_credential_provider_plugin_duration"].read()] == [
             {"plugin_name": "cloud"}
         ]
 

@@ -44,7 +44,7 @@ def test_pod_is_found_while_an_older_one_of_its_name_terminates(old_ends):
     scenario(steps)
 
 
-def test_a_pod_is_found_as_soon_as_a_new_agent_answers():
+def test_a_pod_is_found_as_soon_as_a_new_agent_responds():
     async def steps(node, _):
         await node.create(pod_object())
         await node.stop()

@@ -1,4 +1,4 @@
-"""A node's name server is in the Service as long as the Node exists."""
+"""A node's DNS server is in the Service as long as the Node exists."""
 
 import asyncio
 

@@ -18,8 +18,8 @@ from tests.support.network.gateways import (
     gateway,
     listener,
     of_route,
+    reported,
     route,
-    told,
     world,
 )
 from tests.support.network.ingresses import key_pair
@@ -28,7 +28,7 @@ HTTP = listener("http", "HTTP", 80)
 
 
 def test_a_gateway_gets_an_address_and_is_served() -> None:
-    status = told(world(gateway(HTTP), http=[route("web")]))["gate"]
+    status = reported(world(gateway(HTTP), http=[route("web")]))["gate"]
     assert conditions(status) == {"Accepted": ("True", "Accepted"), "Programmed": ("True", "Programmed")}
     assert status["addresses"] == [{"type": "IPAddress", "value": "10.89.0.254"}]
     assert status["listeners"][0]["attachedRoutes"] == 1
@@ -74,7 +74,7 @@ def test_gateway_cannot_request_the_address_of_another() -> None:
 
 def test_gateway_can_request_an_address() -> None:
     def asking(kind: str, value: str) -> dict[str, tuple[str, str]]:
-        return conditions(told(world(gateway(HTTP, addresses=[{"type": kind, "value": value}])))["gate"])
+        return conditions(reported(world(gateway(HTTP, addresses=[{"type": kind, "value": value}])))["gate"])
 
     assert asking("IPAddress", "10.89.0.200")["Programmed"] == ("True", "Programmed")
     assert asking("IPAddress", "192.0.2.1")["Programmed"] == ("False", "AddressNotUsable")
@@ -109,7 +109,7 @@ def test_invalid_selector_admits_no_routes() -> None:
     good = gateway(HTTP, name="good")
     to_good = route("of-good")
     to_good["spec"]["parentRefs"][0]["name"] = "good"
-    found = told(world(bad, good, http=[route("web"), to_good]))
+    found = reported(world(bad, good, http=[route("web"), to_good]))
     assert of_route(found["web"])["Accepted"] == ("False", "NotAllowedByListeners")
     assert of_route(found["of-good"])["Accepted"] == ("True", "Accepted")
 
@@ -122,7 +122,7 @@ def test_a_bad_listener_leaves_the_others_alone() -> None:
         {**listener("secure", "HTTPS", 443), **missing},
         listener("kinds", "HTTP", 82, allowedRoutes={"kinds": [{"kind": "TCPRoute"}]}),
     )
-    status = told(world(gate))["gate"]
+    status = reported(world(gate))["gate"]
     found = {each["name"]: conditions(each) for each in status["listeners"]}
     assert conditions(status)["Accepted"] == ("True", "ListenersNotValid")
     assert found["http"]["Programmed"] == ("True", "Programmed")
@@ -133,12 +133,12 @@ def test_a_bad_listener_leaves_the_others_alone() -> None:
 
 def test_a_gateway_without_its_certificate_is_accepted_but_not_served() -> None:
     reference = {"tls": {"mode": "Terminate", "certificateRefs": [{"name": "missing"}]}}
-    found = conditions(told(world(gateway({**listener("https", "HTTPS", 443), **reference})))["gate"])
+    found = conditions(reported(world(gateway({**listener("https", "HTTPS", 443), **reference})))["gate"])
     assert found == {"Accepted": ("True", "ListenersNotValid"), "Programmed": ("False", "ListenersNotValid")}
 
 
 def test_protocols_of_one_port_exclude_each_other() -> None:
-    status = told(world(gateway(HTTP, listener("tcp", "TCP", 80), listener("udp", "UDP", 80))))["gate"]
+    status = reported(world(gateway(HTTP, listener("tcp", "TCP", 80), listener("udp", "UDP", 80))))["gate"]
     found = {each["name"]: conditions(each)["Accepted"] for each in status["listeners"]}
     conflict = ("False", "ProtocolConflict")
     assert found == {"http": conflict, "tcp": conflict, "udp": ("True", "Accepted")}
@@ -148,10 +148,10 @@ def test_a_listener_set_adds_listeners_where_it_may() -> None:
     meta = {"name": "set", "namespace": "shop", "generation": 1}
     spec = {"parentRef": {"name": "gate"}, "listeners": [listener("more", "HTTP", 81), listener("http", "HTTP", 80)]}
     document = {"metadata": meta, "spec": spec}
-    closed = told(world(gateway(HTTP)), listener_sets=[document])
+    closed = reported(world(gateway(HTTP)), listener_sets=[document])
     assert conditions(closed["set"])["Accepted"] == ("False", "NotAllowed")
     allowing = gateway(HTTP, allowedListeners={"namespaces": {"from": "Same"}})
-    opened = told(world(allowing), listener_sets=[document])
+    opened = reported(world(allowing), listener_sets=[document])
     more, http = (conditions(each)["Accepted"] for each in opened["set"]["listeners"])
     assert (more, http) == (("True", "Accepted"), ("False", "HostnameConflict"))
     assert opened["gate"]["attachedListenerSets"] == 1
@@ -163,7 +163,7 @@ def test_client_certificate_validation_without_a_ca_rejects_everyone() -> None:
         tls = {"frontend": {"default": {"validation": {"caCertificateRefs": [reference]}}}}
         meta = {"name": "authority", "namespace": "shop"}
         seen = world(gateway(listener("https", "HTTPS", 443), tls=tls), others=[{"metadata": meta, **config_map}])
-        return told(seen)["gate"]["listeners"][0], list(compiled(seen).listeners.values())
+        return reported(seen)["gate"]["listeners"][0], list(compiled(seen).listeners.values())
 
     status, opened = asking(data={})
     assert conditions(status)["Accepted"] == ("False", "NoValidCACertificate")

@@ -7,7 +7,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from kajitori.api.gateway.references import POLICY_STATUS
 from kajitori.api.meta import Object
-from tests.support.network.gateways import compiled, conditions, gateway, listener, route, told, world
+from tests.support.network.gateways import compiled, conditions, gateway, listener, reported, route, world
 from tests.support.network.ingresses import key_pair
 
 CA = {"group": "", "kind": "ConfigMap", "name": "authority"}
@@ -36,7 +36,7 @@ def test_oldest_backend_tls_policy_of_a_service_wins() -> None:
     assert context["sni"] == "web.test"
     (name,) = context["common_tls_context"]["validation_context"]["match_typed_subject_alt_names"]
     assert name["matcher"] == {"exact": "web.test"}
-    found = told(seen)
+    found = reported(seen)
     assert of_policy(found["old"])["Accepted"] == ("True", "Accepted")
     assert of_policy(found["new"])["Accepted"] == ("False", "Conflicted")
 
@@ -48,7 +48,7 @@ def test_backend_is_not_contacted_if_its_policys_ca_is_missing() -> None:
             gateway(listener("http", "HTTP", 80)), others=[{"metadata": meta, "data": data}], http=[route("web")]
         )
         seen = replace(seen, policies=[policy("tls", caCertificateRefs=[CA])])
-        return told(seen)["tls"], compiled(seen).clusters
+        return reported(seen)["tls"], compiled(seen).clusters
 
     status, clusters = asked()
     assert of_policy(status)["Accepted"] == ("False", "NoValidCACertificate")
@@ -63,6 +63,6 @@ def test_policy_status_ancestors_are_capped_at_the_api_limit() -> None:
     names = [f"g{number:02}" for number in range(20)]
     gateways = [gateway(listener("http", "HTTP", 80), name=name) for name in names]
     seen = world(*gateways, http=[route("web", parentRefs=[{"name": name} for name in names])])
-    status = told(seen, policies=[policy("tls", wellKnownCACertificates="System")])["tls"]
+    status = reported(seen, policies=[policy("tls", wellKnownCACertificates="System")])["tls"]
     found = [ancestor["ancestorRef"]["name"] for ancestor in status["ancestors"]]
     assert found == names[: POLICY_STATUS["properties"]["ancestors"]["maxItems"]]

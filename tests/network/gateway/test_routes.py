@@ -12,8 +12,8 @@ from tests.support.network.gateways import (
     listener,
     match,
     of_route,
+    reported,
     route,
-    told,
     world,
 )
 from tests.support.network.ingresses import of_rules
@@ -69,7 +69,7 @@ def test_routes_need_a_listener_that_admits_them() -> None:
         route("host", hostnames=["b.test"]),
         route("stranger", namespace="else"),
     ]
-    found = told(world(gate, http=routes))
+    found = reported(world(gate, http=routes))
     assert {name: of_route(found[name])["Accepted"][1] for name in ("good", "section", "host", "stranger")} == {
         "good": "Accepted",
         "section": "NoMatchingParent",
@@ -79,12 +79,12 @@ def test_routes_need_a_listener_that_admits_them() -> None:
     assert found["gate"]["listeners"][0]["attachedRoutes"] == 1
 
 
-def test_a_share_without_a_backend_is_answered_with_500() -> None:
+def test_a_share_without_a_backend_gets_500() -> None:
     missing = {"name": "missing", "port": 80, "weight": 3}
     (web, nowhere) = only({"backendRefs": [*TO_WEB, missing]})["route"]["weighted_clusters"]["clusters"]
     assert (web["weight"], nowhere) == (1, {"name": "nowhere", "weight": 3})
     assert only({"backendRefs": [missing]})["direct_response"]["status"] == 500
-    status = told(world(gateway(HTTP), http=[route("web", {"backendRefs": [missing]})]))["web"]
+    status = reported(world(gateway(HTTP), http=[route("web", {"backendRefs": [missing]})]))["web"]
     assert of_route(status)["ResolvedRefs"] == ("False", "BackendNotFound")
 
 
@@ -92,8 +92,8 @@ def test_another_namespace_must_grant_its_services() -> None:
     there = {"metadata": {"name": "api", "namespace": "else"}, "spec": {"ports": [{"port": 80}]}}
     rule = {"backendRefs": [{"name": "api", "namespace": "else", "port": 80}]}
     seen = world(gateway(HTTP), others=[there], http=[route("web", rule)])
-    assert of_route(told(seen)["web"])["ResolvedRefs"] == ("False", "RefNotPermitted")
-    granted = told(seen, grants=[grant("HTTPRoute", "Service", "else")])
+    assert of_route(reported(seen)["web"])["ResolvedRefs"] == ("False", "RefNotPermitted")
+    granted = reported(seen, grants=[grant("HTTPRoute", "Service", "else")])
     assert of_route(granted["web"])["ResolvedRefs"] == ("True", "ResolvedRefs")
 
 
@@ -104,7 +104,7 @@ def test_external_name_cannot_bypass_a_reference_grant() -> None:
         alias = {"metadata": {"name": "alias", "namespace": "shop"}, "spec": spec}
         rule = {"backendRefs": [{"name": "alias", "port": 80}]}
         seen = world(gateway(HTTP), others=[hidden, alias], http=[route("web", rule)])
-        assert of_route(told(seen)["web"])["ResolvedRefs"] == ("False", "InvalidKind")
+        assert of_route(reported(seen)["web"])["ResolvedRefs"] == ("False", "InvalidKind")
         assert not compiled(seen).clusters
 
 
@@ -136,15 +136,15 @@ def test_a_replaced_prefix_leaves_one_slash() -> None:
 def test_envoy_rejection_is_reported_only_on_its_route() -> None:
     seen = world(gateway(HTTP), http=[route("bad", hostnames=["a.test"]), route("good", hostnames=["b.test"])])
     rejected = {("HTTPRoute", ("shop", "bad")): "it is too long"}
-    found = told(seen, rejected=rejected)
+    found = reported(seen, rejected=rejected)
     assert of_route(found["bad"])["Accepted"] == ("False", "UnsupportedValue")
     assert of_route(found["good"])["Accepted"] == ("True", "Accepted")
 
 
 def test_a_status_is_written_once() -> None:
     seen = world(gateway(HTTP), http=[route("web")])
-    seen.routes["HTTPRoute"][0]["status"] = told(seen)["web"]
-    assert "web" not in told(seen)
+    seen.routes["HTTPRoute"][0]["status"] = reported(seen)["web"]
+    assert "web" not in reported(seen)
 
 
 def test_cors_preflight_requests_do_not_reach_the_pods() -> None:

@@ -56,11 +56,11 @@ def test_envoy_keeps_certificates_while_a_new_agent_loads_them(tmp_path: Path, m
 
 
 def test_only_services_that_ingresses_name_count(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    compiled, compile_anew = [], Compiler.compile
+    compiled, compile_again = [], Compiler.compile
 
     def counted(*arguments: Any) -> EnvoyResources:
         compiled.append(arguments)
-        return compile_anew(*arguments)
+        return compile_again(*arguments)
 
     async def add(bench: Bench, name: str) -> None:
         meta = {"name": name, "namespace": "default"}

@@ -161,7 +161,7 @@ async def add(bench: Bench, **ports: str) -> None:
     await bench.plane.virtual.advance(5)
 
 
-async def told(bench: Bench) -> list[str]:
+async def reported(bench: Bench) -> list[str]:
     return sorted(event["message"] for event in (await bench.plane.client.list(EVENT)).items)
 
 
@@ -172,7 +172,7 @@ def test_occupied_or_reserved_ports_are_rejected_until_they_are_free(
         taking(monkeypatch, 7000)
         await add(bench, **{"7000": "shop/db:sql", "443": "shop/db:sql", "9000": "shop/db:sql"})
         assert await bench.envoy.listeners() == ["http", "https", "tcp-9000"]
-        assert await told(bench) == [
+        assert await reported(bench) == [
             "port 443 is not open: it belongs to the Ingress itself",
             "port 7000 is not open: it is taken",
         ]
@@ -193,7 +193,7 @@ def test_a_port_that_envoy_cannot_open_holds_up_no_other_change(
         await bench.add("late")
         await bench.plane.virtual.advance(5)
         assert "late.test" in bench.envoy.hosts()
-        assert any("Envoy cannot listen on it" in message for message in await told(bench))
+        assert any("Envoy cannot listen on it" in message for message in await reported(bench))
         bench.envoy.deaf.clear()
         await bench.plane.virtual.advance(11)
         assert "tcp-9000" in await bench.envoy.listeners()
@@ -228,7 +228,7 @@ def test_node_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monkeypatch: 
         meta = {"namespace": "default", "name": "site"}
         await bench.plane.add({"apiVersion": "v1", "kind": "Service", "metadata": meta, "spec": spec})
         await add(bench, **{"30080": "shop/db:sql"})
-        assert await told(bench) == ["port 30080 is not open: it is a node port of Service default/site"]
+        assert await reported(bench) == ["port 30080 is not open: it is a node port of Service default/site"]
 
     during(tmp_path, monkeypatch, scenario)
 
@@ -242,6 +242,6 @@ def test_load_balancer_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monk
         await bench.plane.add({"apiVersion": "v1", "kind": "Service", "metadata": meta, "spec": spec, "status": served})
         await add(bench, **{"9000": "shop/db:sql"})
         owner = "Service default/site, which is a load balancer"
-        assert await told(bench) == [f"port 9000 is not open: it belongs to {owner}"]
+        assert await reported(bench) == [f"port 9000 is not open: it belongs to {owner}"]
 
     during(tmp_path, monkeypatch, scenario)

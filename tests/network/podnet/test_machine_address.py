@@ -55,16 +55,16 @@ def test_the_first_machines_nodes_carry_one_address_that_the_joined_machines_rea
             parts.append(MachineAddress("joined", joined, plane.client, cache, plane.clock, serves_ingress=True))
             tasks = [asyncio.ensure_future(part.run()) for part in (cache, *parts)]
 
-            async def told() -> dict[str, str]:
+            async def reported() -> dict[str, str]:
                 await plane.virtual.advance(10)
                 nodes = (await plane.client.list(NODE)).items
                 return {each["metadata"]["name"]: each["metadata"]["annotations"][MACHINE_IP] for each in nodes}
 
-            assert await told() == {"node-1": "10.0.2.15", "node-2": "10.0.2.15"}
+            assert await reported() == {"node-1": "10.0.2.15", "node-2": "10.0.2.15"}
             # The machines share another network than the one with the default route.
             machine.ways = {"192.0.2.12": NextHop(is_direct=True, source="192.0.2.11")}
             await plane.add(node("joined"))
-            assert await told() == {"node-1": "192.0.2.11", "node-2": "192.0.2.11", "joined": "192.0.2.12"}
+            assert await reported() == {"node-1": "192.0.2.11", "node-2": "192.0.2.11", "joined": "192.0.2.12"}
             serving = [n for n in (await plane.client.list(NODE)).items if SERVES_INGRESS in annotations_of(n)]
             assert [name_of(each) for each in serving] == ["joined"]
             for task in tasks:

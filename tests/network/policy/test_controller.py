@@ -263,11 +263,11 @@ def test_port_that_no_allowed_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPa
         ):
             await bench.policy(policy, policyTypes=["Egress"], egress=[{"to": ends, "ports": [{"port": port}]}])
         await bench.plane.virtual.advance(GRACE_S + 1)
-        told = dict.fromkeys(("typo", "selected", "none", "outside"), "PortUnknown")
-        assert await bench.events() == told, "no pod of the database is there yet"
+        reported = dict.fromkeys(("typo", "selected", "none", "outside"), "PortUnknown")
+        assert await bench.events() == reported, "no pod of the database is there yet"
         await add_pod(bench, "db", "10.244.1.3", "elsewhere", "sql")
         await bench.plane.virtual.advance(GRACE_S + 1)
-        assert await bench.events() == {**told, "wrong-later": "PortUnknown"}
+        assert await bench.events() == {**reported, "wrong-later": "PortUnknown"}
 
     during(monkeypatch, scenario)
 

@@ -1,4 +1,4 @@
-"""Rights and messages that the owners of policies get."""
+"""Permissions and messages that the owners of policies get."""
 
 import asyncio
 from collections.abc import Collection

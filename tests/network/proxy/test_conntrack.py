@@ -13,7 +13,7 @@ def flow(destination: tuple[str, int], responder: tuple[str, int], protocol: int
     return Flow(protocol, destination, responder)
 
 
-def test_a_flow_answered_by_a_dead_endpoint_is_stale() -> None:
+def test_a_flow_to_a_dead_endpoint_is_stale() -> None:
     assert is_stale(flow(DNS, ("10.244.0.9", 53)), WANTED)
     assert not is_stale(flow(DNS, ("10.244.0.2", 53)), WANTED)
 

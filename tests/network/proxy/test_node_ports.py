@@ -39,7 +39,7 @@ def test_only_packets_to_those_addresses_reach_a_node_port() -> None:
     assert "    fib daddr type local meta l4proto . th dport vmap @node-ports" in skeleton(TableConfig())
 
 
-def test_health_checks_are_answered_at_the_addresses_that_this_machine_has_of_them() -> None:
+def test_health_checks_are_served_at_the_addresses_that_this_machine_has_of_them() -> None:
     links = {"lo": ["127.0.0.1/8"], "eth0": ["192.0.2.5/24", "203.0.113.1/24"], "eth1": []}
     assert addresses_within(["192.0.2.0/24", "198.51.100.0/24"], links) == ("192.0.2.5",)
 

@@ -13,7 +13,7 @@ from kajitori.network.sync.changes import Changes
 @pytest.mark.parametrize("failure", [NetworkError("no"), OSError(28, "No space left on device"), KeyError("spec")])
 def test_failed_sync_is_retried_with_backoff(failure: Exception) -> None:
     async def main() -> None:
-        clock, tries, told = VirtualClock(), list[float](), list[Exception]()
+        clock, tries, reported = VirtualClock(), list[float](), list[Exception]()
         changes = Changes(clock, 0.1)
 
         async def sync() -> None:
@@ -21,10 +21,10 @@ def test_failed_sync_is_retried_with_backoff(failure: Exception) -> None:
             changes.mark()
             raise failure
 
-        task = asyncio.ensure_future(changes.follow(sync, Backoff(initial_s=1, max_s=30), told.append))
+        task = asyncio.ensure_future(changes.follow(sync, Backoff(initial_s=1, max_s=30), reported.append))
         await clock.advance(300)
         assert not task.done()
-        assert len(tries) == len(told) <= 15
+        assert len(tries) == len(reported) <= 15
         assert tries[-1] - tries[-2] >= 30
         task.cancel()
 

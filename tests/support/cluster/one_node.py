@@ -81,11 +81,11 @@ def in_own_namespaces(main: Callable[[], Awaitable[None]]) -> None:
     """Run in a child process with its own network and mounts; if it fails, the caller fails."""
     busybox_archive()
     _end_grpc()
-    heard, told = os.pipe()
+    heard, reported = os.pipe()
     child = os.fork()
     if child == 0:
         code = 1
-        warnings.showwarning = lambda text, kind, *_: os.write(told, f"{text}\n".encode()) if kind is Late else None
+        warnings.showwarning = lambda text, kind, *_: os.write(reported, f"{text}\n".encode()) if kind is Late else None
         try:
             libc = ctypes.CDLL(None, use_errno=True)
             assert libc.unshare(CLONE_NEWNET | CLONE_NEWNS) == 0, os.strerror(ctypes.get_errno())
@@ -100,7 +100,7 @@ def in_own_namespaces(main: Callable[[], Awaitable[None]]) -> None:
             traceback.print_exc(file=sys.__stderr__)
         finally:
             os._exit(code)
-    os.close(told)
+    os.close(reported)
     with os.fdopen(heard) as late:
         for line in late:
             warnings.warn(line.strip(), Late, stacklevel=2)

@@ -168,7 +168,7 @@ async def present(client: HttpClient) -> tuple[dict[str, tuple[int, str]], int]:
 
 
 class Onlooker:
-    """A watcher that continues from its last revision after each interruption, and lists anew after a 410."""
+    """A watcher that continues from its last revision after each interruption, and lists again after a 410."""
 
     def __init__(self, client: HttpClient) -> None:
         self._client = client

@@ -1,4 +1,4 @@
-"""A client that gives each control loop only the rights that its service account has in a new cluster."""
+"""A client that gives each controller only the permissions that its service account has in a new cluster."""
 
 import inspect
 from functools import cache

@@ -88,7 +88,7 @@ def compiled(seen: GatewayObjects) -> Compiled:
     return found
 
 
-def told(seen: GatewayObjects, **changes: Any) -> dict[str, Object]:
+def reported(seen: GatewayObjects, **changes: Any) -> dict[str, Object]:
     """The statuses that are written, by the names of the objects."""
     seen = replace(seen, **changes)
     given = give(seen.gateways, [POOL])

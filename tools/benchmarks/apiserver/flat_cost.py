@@ -50,8 +50,8 @@ class Costs:
     write_ms_p50: float
 
     def row(self) -> str:
-        figures = (self.create_us, self.update_us, self.delete_us, self.event_us, self.get_us, self.write_ms_p50)
-        return f"| {self.objects:,} | " + " | ".join(f"{figure:.1f}" for figure in figures) + " |"
+        results = (self.create_us, self.update_us, self.delete_us, self.event_us, self.get_us, self.write_ms_p50)
+        return f"| {self.objects:,} | " + " | ".join(f"{figure:.1f}" for figure in results) + " |"
 
 
 HEADER = """\
@@ -124,11 +124,11 @@ class Meter:
         drains = await self._watch()
         stored = {name: orjson.loads(await self.call("GET", f"{place[name]}/{name}")) for name in names}
         watched_us, _ = await self._all([self._update(f"{place[n]}/{n}", stored[n], "two") for n in names])
-        told = sum(drain.events for drain, _ in drains) / WRITES
+        reported = sum(drain.events for drain, _ in drains) / WRITES
         for _, stop in drains:
             stop()
         delete_us, _ = await self._all([lambda n=n: self.call("DELETE", f"{place[n]}/{n}") for n in names])
-        return create_us, update_us, delete_us, watched_us, get_us, wait_ms, told
+        return create_us, update_us, delete_us, watched_us, get_us, wait_ms, reported
 
     def _update(self, path: str, obj: Object, text: str) -> Callable[[], Awaitable[bytes]]:
         obj["metadata"]["labels"]["changed"] = text
@@ -187,8 +187,8 @@ async def measure(sizes: Sequence[int]) -> list[Costs]:
 
 def _costs(size: int, rounds: Sequence[tuple[float, ...]]) -> Costs:
     """The lowest value of each figure. An event's cost is the difference between updates with and without watches."""
-    create_us, update_us, delete_us, watched_us, get_us, wait_ms, told = map(min, zip(*rounds, strict=True))
-    return Costs(size, create_us, update_us, delete_us, (watched_us - update_us) / told, get_us, wait_ms)
+    create_us, update_us, delete_us, watched_us, get_us, wait_ms, reported = map(min, zip(*rounds, strict=True))
+    return Costs(size, create_us, update_us, delete_us, (watched_us - update_us) / reported, get_us, wait_ms)
 
 
 def show(sizes: Sequence[int]) -> list[Costs]:

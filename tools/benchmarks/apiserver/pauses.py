@@ -88,7 +88,7 @@ async def _ask(port: int, token: str, path: str, *headers: str) -> tuple[float, 
     return took_s, cpu_s, worst[0], int(size)
 
 
-def _tell(what: str, found: list[tuple[float, float, float, int]]) -> None:
+def _report(what: str, found: list[tuple[float, float, float, int]]) -> None:
     took_s, cpu_s, pause_s, size = (min(column) for column in zip(*found, strict=True))
     print(f"  {what:44} {size / 1e6:6.1f} MB {took_s:7.2f} s {cpu_s:7.2f} s CPU {pause_s * 1e3:7.1f} ms longest pause")
 
@@ -131,16 +131,16 @@ async def _measure(definitions: int, megabytes: int, rounds: int) -> None:
             await _fill(server, megabytes)
             secrets = f"/api/v1/namespaces/{NAMESPACE}/secrets"
             for what, *headers in (("Secrets", ""), ("Secrets, compressed", "Accept-Encoding: gzip")):
-                _tell(what, [await _ask(port, token, secrets, *filter(None, headers)) for _ in range(rounds)])
+                _report(what, [await _ask(port, token, secrets, *filter(None, headers)) for _ in range(rounds)])
             await _define(server, range(definitions))
             accept = f"Accept: {_PROTOBUF}"
-            _tell("OpenAPI, first", [await _ask(port, token, "/openapi/v2", accept)])
+            _report("OpenAPI, first", [await _ask(port, token, "/openapi/v2", accept)])
             changed = []
             for revision in range(1, rounds + 1):
                 await _define(server, [0], revision)
                 changed.append(await _ask(port, token, "/openapi/v2", accept))
-            _tell("OpenAPI, one definition changed", changed)
-            _tell("OpenAPI, again", [await _ask(port, token, "/openapi/v2", accept) for _ in range(rounds)])
+            _report("OpenAPI, one definition changed", changed)
+            _report("OpenAPI, again", [await _ask(port, token, "/openapi/v2", accept) for _ in range(rounds)])
             await http.drain(0.1)
 
 

@@ -80,11 +80,11 @@ def _pid_of(machine: "Machine", words: str) -> int:
 def _upstream(program: Path, machines: Sequence["Machine"]) -> Iterator[Side]:
     """One of upstream's API servers on each machine, over the etcd there."""
     with tempfile.TemporaryDirectory(prefix="kajitori-upstream-") as folder, ExitStack() as ends:
-        rights = server_options(Path(folder))
+        permissions = server_options(Path(folder))
         processes, pids = [], list[int]()
         for machine in machines:
             with Path(folder, f"{machine.name}.log").open("wb") as log:
-                command = machine.command(str(program), *_options(machine, Path(folder), rights))
+                command = machine.command(str(program), *_options(machine, Path(folder), permissions))
                 processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
         for machine, process in zip(machines, processes, strict=True):
             _wait_until_ready(machine, process, Path(folder))
@@ -95,7 +95,7 @@ def _upstream(program: Path, machines: Sequence["Machine"]) -> Iterator[Side]:
         yield Side("upstream", urls, TOKEN, pids)
 
 
-def _options(machine: "Machine", folder: Path, rights: Mapping[str, object]) -> Iterator[str]:
+def _options(machine: "Machine", folder: Path, permissions: Mapping[str, object]) -> Iterator[str]:
     options = {
         "etcd-servers": "https://127.0.0.1:2379",
         "etcd-cafile": f"{_PKI}/etcd/ca.crt",
@@ -104,7 +104,7 @@ def _options(machine: "Machine", folder: Path, rights: Mapping[str, object]) -> 
         "secure-port": UPSTREAM_PORT,
         "advertise-address": machine.address,
         "cert-dir": folder / machine.name,
-        **rights,
+        **permissions,
     }
     return (f"--{name}={value}" for name, value in options.items())
 

@@ -1,4 +1,4 @@
-"""Measures the work of the control loops on our control plane and on upstream's, in turns, and prints the ratios.
+"""Measures the work of the controllers on our control plane and on upstream's, in turns, and prints the ratios.
 
     ./run bench beside FOLDER [--case NAME] [--size N] [--rounds N]
 
@@ -19,7 +19,7 @@ from tools.harness import control_planes
 from tools.harness.control_planes import PROGRAMS, ControlPlane
 
 GOAL = 3.0
-"""How many times as fast as upstream's the control loops are meant to be."""
+"""How many times as fast as upstream's the controllers are meant to be."""
 CREATION = "creation"
 CASES = (CREATION, *lifecycles.CASES)
 

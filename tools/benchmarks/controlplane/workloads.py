@@ -1,8 +1,8 @@
-"""Measures the CPU time of the control loops for many workloads, and whether the cost of each one stays the same.
+"""Measures the CPU time of the controllers for many workloads, and whether the cost of each one stays the same.
 
     ./run bench workloads [--case NAME] [--size N] [--profile FILE]
 
-The API server (in memory), the scheduler, all control loops and the simulated nodes share one thread. Seconds are CPU
+The API server (in memory), the scheduler, all controllers and the simulated nodes share one thread. Seconds are CPU
 time, so that a busy machine has little influence. A write is a revision of the store, including those of events.
 """
 

@@ -1,8 +1,8 @@
-"""Questions about Services that a name server answers in a second, and how long 99 of 100 take at a steady pace.
+"""Questions about Services that a DNS server answers in a second, and how long 99 of 100 take at a steady pace.
 
     ./run bench names [--coredns PROGRAM] [--unbound PROGRAM] [--dnsperf PROGRAM]
 
-Needs Debian's package dnsperf. Each name server runs by itself on a port of the loopback. Ours and CoreDNS watch the
+Needs Debian's package dnsperf. Each DNS server runs by itself on a port of the loopback. Ours and CoreDNS watch the
 same API server; unbound gets the same names as a file.
 """
 
@@ -33,7 +33,7 @@ ADDRESS = "127.0.0.1"
 SERVICES = 1000
 SECONDS = 5
 PACE = 5000
-"""Questions a second for the second figure: all of the name servers keep up with it."""
+"""Queries per second for the second figure: all of the DNS servers keep up with it."""
 
 
 async def own_server(kubeconfig: Path, port: int) -> None:
@@ -61,7 +61,7 @@ def command_of(name: str, program: str, port: int, kubeconfig: Path, addresses: 
 
 @contextmanager
 def answering(command: Sequence[str], port: int, host: str) -> Iterator[int]:
-    """The pid of a name server that knows this name."""
+    """The pid of a DNS server that knows this name."""
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         question, until_s = dns.message.make_query(host, "A"), time.monotonic() + 60

@@ -1,4 +1,4 @@
-"""Requests a second through the Ingress, and through nginx with the same two cores.
+"""Requests per second through the Ingress, and through nginx with the same two cores.
 
     ./run bench ingress [--nginx PROGRAM] [--wrk PROGRAM]
 

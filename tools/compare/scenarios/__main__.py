@@ -1,4 +1,4 @@
-"""Run scenarios against two clusters at once and print the differences: how far the control loops behave as upstream's.
+"""Run scenarios against two clusters at once and print the differences: how far the controllers behave as upstream's.
 
     python -m tools.compare.scenarios OURS THEIRS [--story TEXT] [--ignore TEXT] [--nodes N] [--at-once N]
     python -m tools.compare.scenarios OURS THEIRS --chance 20 --seed 1
@@ -37,7 +37,7 @@ SCENARIOS = Path(__file__).parent
 RULES = SCENARIOS / "pods.rules"
 """The rules by which simulated pods behave, by their label `does`."""
 QUIET_S, LONGEST_S, LOOK_EVERY_S = 4.0, 40.0, 0.5
-PATIENCE_S = 90.0
+TIMEOUT_S = 90.0
 """How long a command may take."""
 LOG = re.compile(r"[EIW]\d{4} ")
 """How kubectl's own log begins, which depends on the moment."""
@@ -74,7 +74,7 @@ class Side:
         documents = documents if isinstance(documents, list) else [documents]
         manifest = yaml.safe_dump_all(documents).replace("NAMESPACE", namespace)
         try:
-            output, _ = await asyncio.wait_for(process.communicate(manifest.encode()), PATIENCE_S)
+            output, _ = await asyncio.wait_for(process.communicate(manifest.encode()), TIMEOUT_S)
         except TimeoutError:
             process.kill()
             output = b"(does not end) "
@@ -113,10 +113,10 @@ def arguments_of(command: str, namespace: str) -> list[str]:
     return [word.replace("NAMESPACE", namespace) for word in shlex.split(command)]
 
 
-async def tell(scenario: Object, sides: list[Side], ignored: list[str]) -> int:
+async def report(scenario: Object, sides: list[Side], ignored: list[str]) -> int:
     """Run one scenario on both sides. Returns the total number of lines that differ."""
     namespace = f"story-{uuid.uuid4().hex[:8]}"
-    told = [f"== {scenario['scenario']}"]
+    reported = [f"== {scenario['scenario']}"]
     for side in sides:
         await side.client.create(core.NAMESPACE, {"metadata": {"name": namespace}})
     total, known = 0, set[str]()
@@ -132,11 +132,11 @@ async def tell(scenario: Object, sides: list[Side], ignored: list[str]) -> int:
         fresh = [line for line in found if line not in known]
         known = set(found)
         total += len(fresh)
-        told += [
+        reported += [
             f"   {step['do'].split(' -p')[0]}: {'the same' if not fresh else ''}",
             *(f"      {line}" for line in fresh),
         ]
-    print("\n".join(told), flush=True)
+    print("\n".join(reported), flush=True)
     for side in sides:
         await side.client.delete(core.NAMESPACE, namespace)
     return total
@@ -163,18 +163,18 @@ def read_scenarios(part_of_name: str) -> list[Object]:
     return [scenario for scenario in scenarios if part_of_name in scenario["scenario"]]
 
 
-async def tell_all(scenarios: list[Object], sides: list[Side], arguments: argparse.Namespace) -> list[int]:
+async def report_all(scenarios: list[Object], sides: list[Side], arguments: argparse.Namespace) -> list[int]:
     """Tell the scenarios that may share the nodes together, then the others (`alone`) one by one."""
     free = asyncio.Semaphore(arguments.at_once)
 
-    async def tell_one(scenario: Object) -> int:
+    async def report_one(scenario: Object) -> int:
         async with free:
-            return await tell(
+            return await report(
                 scenario, [Side(side.kubeconfig, side.client, side.cache) for side in sides], arguments.ignore
             )
 
-    found = await asyncio.gather(*(tell_one(scenario) for scenario in scenarios if not scenario.get("alone")))
-    return found + [await tell_one(scenario) for scenario in scenarios if scenario.get("alone")]
+    found = await asyncio.gather(*(report_one(scenario) for scenario in scenarios if not scenario.get("alone")))
+    return found + [await report_one(scenario) for scenario in scenarios if scenario.get("alone")]
 
 
 async def run(arguments: argparse.Namespace) -> int:
@@ -189,7 +189,7 @@ async def run(arguments: argparse.Namespace) -> int:
     async with simulated(sides, arguments.nodes, clock):
         for side in sides:
             await side.do("kube-system", {"do": "apply -f -", "with": _rules()})
-        found = await tell_all(scenarios, sides, arguments)
+        found = await report_all(scenarios, sides, arguments)
     print(f"stories: {len(found)} run, {sum(not differing for differing in found)} without differences")
     return sum(found)
 

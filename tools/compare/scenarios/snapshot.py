@@ -119,7 +119,7 @@ def _flat(value: Any, path: str = "") -> Iterator[tuple[str, str]]:
             yield from _flat(inner, f"{path}.{key}")
     elif isinstance(value, list) and value:
         for inner in value:
-            told = inner.get("name") or inner.get("type") or "" if isinstance(inner, dict) else ""
-            yield from _flat(inner, f"{path}[{told}]")
+            reported = inner.get("name") or inner.get("type") or "" if isinstance(inner, dict) else ""
+            yield from _flat(inner, f"{path}[{reported}]")
     else:
         yield path, json.dumps(value)

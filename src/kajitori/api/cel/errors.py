@@ -64,7 +64,7 @@ class CostExceeded(EvaluationError):
 
 
 class SoftLimitReached(Exception):
-    """The caller's `patience` ran out before the cost limit did. Evaluate again outside the event loop."""
+    """The caller's `inline_budget` ran out before the cost limit did. Evaluate again outside the event loop."""
 
 
 EVENT_LOOP_COST_MAX = 400_000

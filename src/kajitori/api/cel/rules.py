@@ -117,17 +117,17 @@ class _Place:
 
 
 def validate(
-    level: Level, obj: Object, old: Object | None = None, budget: int = OBJECT_LIMIT, patience: float = inf
+    level: Level, obj: Object, old: Object | None = None, budget: int = OBJECT_LIMIT, inline_budget: float = inf
 ) -> list[FieldError]:
     """An error for every rule that does not hold. `old` is given on an update. Raises SoftLimitReached when
-    `patience` runs out before the budget."""
-    return _Validation(budget, patience).errors(level, obj, old)
+    `inline_budget` runs out before the budget."""
+    return _Validation(budget, inline_budget).errors(level, obj, old)
 
 
 class _Validation:
-    def __init__(self, budget: int, patience: float) -> None:
+    def __init__(self, budget: int, inline_budget: float) -> None:
         self._budget = budget
-        self._patience = patience
+        self._inline_budget = inline_budget
         self._errors: list[FieldError] = []
 
     def errors(self, level: Level, obj: Object, old: Object | None) -> list[FieldError]:
@@ -188,9 +188,9 @@ class _Validation:
             self._reject(rule, kind, place, variables)
 
     def _run(self, program: Program, variables: Mapping[str, Any]) -> Result:
-        result = program.run(variables, int(min(CALL_LIMIT, self._patience)))
-        self._patience -= result.cost
-        if self._patience < 0:
+        result = program.run(variables, int(min(CALL_LIMIT, self._inline_budget)))
+        self._inline_budget -= result.cost
+        if self._inline_budget < 0:
             raise SoftLimitReached
         return result
 

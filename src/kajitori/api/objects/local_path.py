@@ -1,6 +1,6 @@
 """The contract of local-path volumes: directories on one node, made for a claim and removed with its volume.
 
-The provisioner (a control loop) makes a PersistentVolume of type hostPath on the node that the scheduler selected and
+The provisioner (a controller) makes a PersistentVolume of type hostPath on the node that the scheduler selected and
 puts `CLEANUP_FINALIZER` on it. The node agent named by `NODE_ANNOTATION` watches for volumes that `awaits_cleanup` says
 are its own: it removes the directory if `removes_data`, then takes the finalizer off. When the node itself has been
 deleted, the provisioner takes it off.

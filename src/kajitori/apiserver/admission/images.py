@@ -93,8 +93,8 @@ class ImagePolicyWebhook(Plugin):
         pod = subject(request)
         fields = ("ephemeralContainers",) if request.subresource else ("containers", "initContainers")
         images = [{"image": c.get("image", "")} for field in fields for c in pod["spec"].get(field) or ()]
-        told = {key: value for key, value in annotations_of(pod).items() if _ASKED in key}
-        spec: Object = {"containers": images, "annotations": told, "namespace": request.namespace}
+        reported = {key: value for key, value in annotations_of(pod).items() if _ASKED in key}
+        spec: Object = {"containers": images, "annotations": reported, "namespace": request.namespace}
         try:
             status = await self._reviewed(spec)
         except RemoteError as error:

@@ -216,8 +216,8 @@ _READERS: Mapping[str, Callable[[Section], dict[str, Any]]] = {
 
 def reject_unconfigured(plugins_on: Sequence[str] | frozenset[str], settings: PluginSettings) -> None:
     """Rejects two plugins that need settings but have none. Raises BadConfiguration."""
-    for name, told in (("EventRateLimit", settings.event_limits), ("ImagePolicyWebhook", settings.image_policy)):
-        if name in plugins_on and not told:
+    for name, reported in (("EventRateLimit", settings.event_limits), ("ImagePolicyWebhook", settings.image_policy)):
+        if name in plugins_on and not reported:
             raise BadConfiguration(
                 f"--enable-admission-plugins {name}: requires a configuration in --admission-control-config-file"
             )

@@ -1,7 +1,7 @@
 """Metrics of admission: its duration in total and for each plugin, under upstream's names.
 
-Every write is counted, and both of its steps are timed. Single plugins are timed in at most fifty writes a second for
-each operation; such a sample also counts for the writes since the last one. At a few thousand writes a second, timing
+Every write is counted, and both of its steps are timed. Single plugins are timed in at most fifty writes per second for
+each operation; such a sample also counts for the writes since the last one. At a few thousand writes per second, timing
 twenty plugins for each would cost more than the plugins themselves.
 """
 

@@ -11,7 +11,7 @@ import orjson
 
 from kajitori.api.errors import InternalError
 from kajitori.api.meta import Object
-from kajitori.apiserver.audit.event import EventData, Stage, tells
+from kajitori.apiserver.audit.event import EventData, Stage, reports
 from kajitori.apiserver.audit.policy import COMPLETE, PANIC, RECEIVED, STARTED, Decision, Level, Policy
 from kajitori.apiserver.audit.sinks import Entry, Sink
 from kajitori.apiserver.metrics.requests import ServerMetrics
@@ -183,7 +183,7 @@ class RequestTrail:
         facts = self._facts
         if facts is None or facts.decision.level is Level.NONE or stage.name in facts.decision.omitted:
             return True
-        if facts.decision.level is not Level.REQUEST_RESPONSE and not tells(stage):
+        if facts.decision.level is not Level.REQUEST_RESPONSE and not reports(stage):
             stage = stage._replace(body=b"")  # no event shows it
         return self._auditor.put(Entry(facts, stage, dict(self.annotations)))
 
@@ -210,8 +210,8 @@ def _source_ips(request: Request) -> tuple[str, ...]:
     forwarded, real = request.headers.get("x-forwarded-for", ""), request.headers.get("x-real-ip", "")
     if peer and not forwarded and not real:
         return (peer,)
-    told = [address.strip() for address in (*forwarded.split(","), real)]
-    return tuple(dict.fromkeys((*(text for text in told if text and _is_address(text)), *([peer] if peer else ()))))
+    reported = [address.strip() for address in (*forwarded.split(","), real)]
+    return tuple(dict.fromkeys((*(text for text in reported if text and _is_address(text)), *([peer] if peer else ()))))
 
 
 def _is_address(text: str) -> bool:

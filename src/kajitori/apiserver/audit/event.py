@@ -74,7 +74,7 @@ def event(facts: EventData, stage: Stage, annotations: Mapping[str, str]) -> Obj
     if asked.is_resource:
         document["objectRef"] = _reference(asked, None if asked.verb == "patch" else sent)
     if stage.status:
-        response = _responded(asked, stage) if tells(stage) or level is Level.REQUEST_RESPONSE else None
+        response = _responded(asked, stage) if reports(stage) or level is Level.REQUEST_RESPONSE else None
         document["responseStatus"] = _response_status(stage, response)
         if level >= Level.REQUEST and sent is not None:
             document["requestObject"] = _without_managed_fields(sent) if managed else sent
@@ -132,7 +132,7 @@ def _reference(asked: Attributes, sent: Any) -> Object:
     return {key: value for key, value in found.items() if value}
 
 
-def tells(stage: Stage) -> bool:
+def reports(stage: Stage) -> bool:
     """Whether the response is a Status or an error, which events of every level show."""
     return stage.status >= 400 or stage.body.startswith(_STATUS)
 

@@ -104,7 +104,7 @@ class Rotation:
 
 
 STORE_CA = "etcd/ca"
-"""That of the cluster's own etcd; other clusters have none."""
+"""That of the cluster's embedded etcd; other clusters have none."""
 CAS = ("ca", "front-proxy-ca", STORE_CA)
 SHARED_FILES = (
     *(f"{name}{ending}" for name in CAS for ending in ("-cross.crt", ".crt", ".key")),

@@ -59,9 +59,9 @@ class WebhookTokens:
             raise RemoteError("the response has no status")
         if status.get("authenticated") is not True:
             return None
-        told = status.get("audiences")
+        reported = status.get("audiences")
         # A webhook that returns no audiences does not know about them; the token is then valid for this server's only.
-        shared = tuple(a for a in wanted if a in (told if isinstance(told, list) else self._audiences))
+        shared = tuple(a for a in wanted if a in (reported if isinstance(reported, list) else self._audiences))
         if wanted and not shared:
             return None
         return user_of(status.get("user")), shared

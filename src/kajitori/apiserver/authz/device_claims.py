@@ -132,6 +132,6 @@ def _is_on(user: User, allocation: Object) -> bool:
     """Whether the user is a service account whose token belongs to a pod on the single node that has the devices."""
     match (allocation.get("nodeSelector") or {}).get("nodeSelectorTerms"):
         case [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}], **others}]:
-            told = user.extra.get(NODE_NAME) == (node,)
-            return told and account_name(user.name) is not None and not others.get("matchExpressions")
+            reported = user.extra.get(NODE_NAME) == (node,)
+            return reported and account_name(user.name) is not None and not others.get("matchExpressions")
     return False

@@ -71,8 +71,8 @@ def _name_alone(wanted: User) -> bool:
 def _own_node(wanted: User, sender: User) -> bool:
     """Whether the sender is a service account whose token belongs to a pod on the impersonated node."""
     name = node_name(wanted.name)
-    told = account_name(sender.name) is not None and sender.extra.get(NODE_NAME) == (name,)
-    return bool(name) and _name_alone(wanted) and told
+    reported = account_name(sender.name) is not None and sender.extra.get(NODE_NAME) == (name,)
+    return bool(name) and _name_alone(wanted) and reported
 
 
 _MODES: Sequence[tuple[str, Callable[[User, User], bool]]] = (

@@ -130,12 +130,12 @@ def review_spec(asked: Attributes) -> Object:
     spec: Object = {"user": user.name}
     if asked.is_resource:
         fields = ("namespace", "verb", "group", "version", "resource", "subresource", "name")
-        told: Object = {field: value for field in fields if (value := getattr(asked, field))}
+        reported: Object = {field: value for field in fields if (value := getattr(asked, field))}
         if labels := _label_requirements(asked.label_selector):
-            told["labelSelector"] = {"requirements": labels}
+            reported["labelSelector"] = {"requirements": labels}
         if selected := _field_requirements(asked.field_selector):
-            told["fieldSelector"] = {"requirements": selected}
-        spec["resourceAttributes"] = told
+            reported["fieldSelector"] = {"requirements": selected}
+        spec["resourceAttributes"] = reported
     else:
         spec["nonResourceAttributes"] = {"path": asked.path, "verb": asked.verb}
     if user.groups:

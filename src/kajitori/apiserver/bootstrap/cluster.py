@@ -111,7 +111,7 @@ def volume_classes(facts: ClusterFacts, present: Iterable[Object]) -> Iterator[t
 
 
 def _dns_service(facts: ClusterFacts) -> Object:
-    """The Service has no selector: each node runs a name server, which maintains its own EndpointSlice."""
+    """The Service has no selector: each node runs a DNS server, which maintains its own EndpointSlice."""
     labels = {
         "k8s-app": "kube-dns",
         "kubernetes.io/cluster-service": "true",

@@ -75,7 +75,7 @@ _LOCAL_PATH_RULES = ("list,watch core persistentvolumes",)
 # Every node enforces NetworkPolicies, whose selectors may name any pod of the cluster.
 _NETWORK_POLICIES = "system:kajitori:network-policies"
 _NETWORK_POLICIES_RULES = ("list,watch core namespaces,pods", "list,watch networking.k8s.io networkpolicies")
-# A node's name server publishes its own EndpointSlice and reads the user's additional rules; the Ingress reads which
+# A node's DNS server publishes its own EndpointSlice and reads the user's additional rules; the Ingress reads which
 # ports it is to open; simulated nodes renew their leases and read the rules for their pods.
 _OWN_NAMESPACED_ROLES = {
     "kube-system/system:kajitori:dns": (
@@ -99,7 +99,7 @@ _OWN_NAMESPACED_ROLES = {
         ("list,watch core configmaps simulated-pods",),
     ),
 }
-# Permissions that our control loops need beyond upstream's. They also have upstream's accounts and roles, see
+# Permissions that our controllers need beyond upstream's. They also have upstream's accounts and roles, see
 # `_as_good`.
 _OF_LOOPS = {
     "local-path-provisioner": (
@@ -125,7 +125,7 @@ RETIRED = tuple(
     for resource in (rbac.CLUSTER_ROLE_BINDING, rbac.CLUSTER_ROLE)
 )
 """Roles and bindings of earlier versions that are deleted. They were granted to everybody, to an identity that does not
-exist, and to all control loops together."""
+exist, and to all controllers together."""
 
 
 def is_ours(found: Object) -> bool:
@@ -190,7 +190,7 @@ def _add_pod_groups(table: Object) -> None:
 
 
 def _rules_of_loops(cluster_roles: Object) -> dict[str, list[str]]:
-    """For each control loop's account, the rules that its upstream role lacks."""
+    """For each controller's account, the rules that its upstream role lacks."""
     found = {account: list(rules) for account, rules in _OF_LOOPS.items()}
     for name, entry in cluster_roles.items():
         if name.startswith(_UPSTREAM) and (more := list(_as_good(entry["rules"]))):
@@ -200,7 +200,7 @@ def _rules_of_loops(cluster_roles: Object) -> dict[str, list[str]]:
 
 def _as_good(rules: Iterable[str]) -> Iterator[str]:
     """Verbs that are equivalent to those of a rule. An account with update can do everything that patch does, and vice
-    versa; one with list can see everything that get shows. Our control loops sometimes use other verbs than
+    versa; one with list can see everything that get shows. Our controllers sometimes use other verbs than
     upstream's."""
     for rule in rules:
         verbs, _, rest = rule.partition(" ")

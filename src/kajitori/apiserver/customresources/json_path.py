@@ -205,10 +205,10 @@ def _filter(text: str) -> Step:
         lefts = _applied(left, [item])
         if not lefts:
             return False
-        rights = _applied(right, [item])
-        if len(lefts) > 1 or len(rights) > 1 or compare is None:
+        permissions = _applied(right, [item])
+        if len(lefts) > 1 or len(permissions) > 1 or compare is None:
             raise Unfit
-        return bool(rights) and _compared(match[2], compare, lefts[0], rights[0])
+        return bool(permissions) and _compared(match[2], compare, lefts[0], permissions[0])
 
     def kept(values: list[Any]) -> Iterator[Any]:
         for value in values:

@@ -120,7 +120,7 @@ class CustomValidation:
         if self._level is None or not hurried:
             return [] if self._level is None else rules.validate(self._level, new, old)
         try:
-            return rules.validate(self._level, new, old, patience=EVENT_LOOP_COST_MAX)
+            return rules.validate(self._level, new, old, inline_budget=EVENT_LOOP_COST_MAX)
         except SoftLimitReached:
             raise TooSlowForLoop from None
 

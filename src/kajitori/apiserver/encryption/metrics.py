@@ -53,7 +53,7 @@ class EncryptionMetrics:
         )
         self._used: BoundedCache[tuple[str, str, str], tuple[int, float]] = BoundedCache(_KEYS_MAX)
         """Number of uses and time of the last, by transformation, provider and key id."""
-        self._told: BoundedCache[tuple[str, str], float] = BoundedCache(_KEYS_MAX)
+        self._reported: BoundedCache[tuple[str, str], float] = BoundedCache(_KEYS_MAX)
         self._seeds: dict[str, int] = {}
 
     def transformed(self, kind: str, resource: str, prefix: str, duration_s: float) -> None:
@@ -87,7 +87,7 @@ class EncryptionMetrics:
         self._used[key] = (count + 1, self._clock.now())
 
     def record_key_id(self, provider: str, key_id: str) -> None:
-        self._told[provider, key_id] = self._clock.now()
+        self._reported[provider, key_id] = self._clock.now()
 
     def families(self) -> Iterator[Family]:
         for counted in (self._durations, self._operations, self._generation, self._calls):
@@ -110,7 +110,7 @@ class EncryptionMetrics:
             f"{name}status_last_timestamp_seconds",
             "gauge",
             "Time when the plugin last reported the key as current.",
-            lambda: [(self._labels("", *key), at_s) for key, at_s in self._told.items()],
+            lambda: [(self._labels("", *key), at_s) for key, at_s in self._reported.items()],
         )
         yield Family(
             f"{_ENVELOPE}dek_source_cache_size",

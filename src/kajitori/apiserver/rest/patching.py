@@ -55,7 +55,7 @@ async def patch(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
     )
 
 
-def _tell_repeated_keys(context: RequestContext, repeated: list[str], validation: str) -> None:
+def _report_repeated_keys(context: RequestContext, repeated: list[str], validation: str) -> None:
     """Warn of repeated keys or reject them. Upstream does it only after the configuration could be applied."""
     if repeated and validation == STRICT:
         why = "\n  ".join(("error converting YAML to JSON: yaml: unmarshal errors:", *repeated))
@@ -76,7 +76,7 @@ async def _apply_patch(
         config["metadata"] = config.get("metadata") or {}
         now = timestamp(backend.clock.now())
         obj = apply.apply(resource, live, config, options.manager, now, force=options.force, subresource=subresource)
-        _tell_repeated_keys(context, repeated, options.field_validation)
+        _report_repeated_keys(context, repeated, options.field_validation)
         _check_identity(resource, obj["metadata"], live, context)
         return obj
 
@@ -139,7 +139,7 @@ def result_of_patch(
     resource: Resource, media: str, current: Object, document: Any, options: WriteOptions, context: RequestContext
 ) -> Object:
     """Apply the patch to a document, and check the result's kind, schema, namespace and name."""
-    told = patch_messages(context.body, document) if options.field_validation in (STRICT, WARN) else []
+    reported = patch_messages(context.body, document) if options.field_validation in (STRICT, WARN) else []
     wanted = _apply(resource, media, current, document, context.attributes.subresource)
     if media == STRATEGIC_PATCH:  # the merge goes by the resource's type, so a type in the patch means nothing
         wanted = {**wanted, "kind": resource.kind, "apiVersion": resource.api_version}
@@ -158,7 +158,9 @@ def result_of_patch(
         raise rejections.bad_result(wanted, rejections.not_registered(kind, api_version))
     try:
         check_kind(resource, wanted)
-        conform_object(resource, wanted, options.field_validation, context.warnings, Repeated(of_patch=told), current)
+        conform_object(
+            resource, wanted, options.field_validation, context.warnings, Repeated(of_patch=reported), current
+        )
     except Undecodable as error:
         if media == STRATEGIC_PATCH:
             raise rejections.bad_strategic_result(document, error.conversion) from None

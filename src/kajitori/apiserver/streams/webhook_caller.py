@@ -197,8 +197,8 @@ def _unpacked(body: bytes, encoding: str) -> bytes:
 
 def _pause_s(status: int, headers: dict[str, str]) -> int | None:
     """How many seconds a busy server asks the client to wait; None if it does not say."""
-    told = headers.get("retry-after", "")
-    return int(told) if (status == _BUSY or status >= 500) and told.isdecimal() and len(told) < 10 else None
+    reported = headers.get("retry-after", "")
+    return int(reported) if (status == _BUSY or status >= 500) and reported.isdecimal() and len(reported) < 10 else None
 
 
 def _reason(address: Address, error: Disconnected) -> str:

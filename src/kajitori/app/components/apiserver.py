@@ -109,15 +109,15 @@ def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> a
 
 async def _responding(storage: Storage, clock: Clock) -> None:
     """Wait for etcd, which starts at the same time, and perhaps for a majority of its members."""
-    told = ""
+    reported = ""
     while True:
         try:
             await storage.revision()
             return
         except Unavailable as error:
-            if str(error) != told:
-                told = str(error)
-                log.info("waiting for the datastore: %s", told)
+            if str(error) != reported:
+                reported = str(error)
+                log.info("waiting for the datastore: %s", reported)
             await clock.sleep(STORE_POLL_S)
 
 

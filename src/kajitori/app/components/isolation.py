@@ -26,12 +26,12 @@ class Components:
     component may add entries of its own while it runs."""
 
     def __init__(
-        self, clock: Clock, told: OnFailure = lambda name, why: None, recovery: Callable[[], None] = lambda: None
+        self, clock: Clock, reported: OnFailure = lambda name, why: None, recovery: Callable[[], None] = lambda: None
     ) -> None:
         """`recovery` is called when a component works again."""
         self._recovery = recovery
         self._clock = clock
-        self._told = told
+        self._reported = reported
         self._failing: dict[str, str] = {}
         self._hopeless: dict[str, asyncio.Event] = {}
 
@@ -59,7 +59,7 @@ class Components:
             self._failing[name] = why
             if failures >= FAILURES_MAX:
                 self._given_up(name).set()
-            self._told(name, why)
+            self._reported(name, why)
             await self._clock.sleep(delay_s)
 
     async def settled(self, name: str, ready: asyncio.Event) -> None:

@@ -50,8 +50,8 @@ class Scheduling:
         warn_about_ignored(self._document)
         self._port, self._lease = read_serving(options.scheduler, self._settings)
         self._status = Status(self._client, "kube-scheduler", options.scheduler)
-        told = whole_configuration(options, self._document)
-        self._status.pages["/configz"] = configuration_page("componentconfig", told)
+        reported = whole_configuration(options, self._document)
+        self._status.pages["/configz"] = configuration_page("componentconfig", reported)
         # Scores are too many for `--log-level debug`.
         logs_scores = Flags(options.scheduler).number("v", 0) >= SCORES_VERBOSITY
         scores_log.setLevel(logging.DEBUG if logs_scores else logging.INFO)

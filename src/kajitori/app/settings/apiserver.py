@@ -151,10 +151,10 @@ def _strangers(flags: Flags, own_issuers: Sequence[str]) -> tuple[Sequence[objec
     issuers: Sequence[object] = ()
     anonymous = Anonymous(flags.flag("anonymous-auth", True))
     if config is not None:
-        issuers, told = read_authentication(config, compiled, own_issuers)
-        if told != Anonymous() and flags.text("anonymous-auth"):
+        issuers, reported = read_authentication(config, compiled, own_issuers)
+        if reported != Anonymous() and flags.text("anonymous-auth"):
             raise BadConfiguration(f"--anonymous-auth: {config} also sets `anonymous`; use only one of them")
-        anonymous = told if told != Anonymous() else anonymous
+        anonymous = reported if reported != Anonymous() else anonymous
     elif flags.text("oidc-issuer-url"):
         issuers = (issuer_of_flags(_oidc(flags)),)
     return issuers, anonymous

@@ -4,19 +4,19 @@ import base64
 import os
 
 KUBELET = """\
-# How every node of this cluster confines pods. Edit it as you like; it counts from the next start.
+# The kubelet configuration of every node. Edits take effect at the next start.
 # https://kubernetes.io/docs/reference/config-api/kubelet-config.v1beta1/
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-# Containers that name no seccomp profile get the runtime's, without the system calls that only a host needs.
+# Containers without a seccomp profile get the runtime's default profile.
 seccompDefault: true
-# Processes and threads of one pod: one that starts ever more of them takes none from the others.
+# The limit of processes and threads per pod, so that one pod cannot exhaust the node's PIDs.
 podPidsLimit: 4096
 """
 
 ANONYMOUS = """\
-# Requests without credentials: is the server well, which version is it, and whose certificate does it have? Add issuers
-# of tokens under `jwt`. https://kubernetes.io/docs/reference/access-authn-authz/authentication/
+# Anonymous requests can read only the health checks, the version and the cluster's CA certificate. Add OIDC issuers
+# under `jwt`. https://kubernetes.io/docs/reference/access-authn-authz/authentication/
 apiVersion: apiserver.config.k8s.io/v1
 kind: AuthenticationConfiguration
 anonymous:
@@ -36,9 +36,9 @@ anonymous:
 def encryption() -> str:
     key = base64.b64encode(os.urandom(32)).decode()
     return f"""\
-# Secrets are encrypted in the store with this key: keep a copy of it beside every backup. The first provider writes;
-# every start stores anew what another one has written. To change the key, put a new one first and start the cluster;
-# then the old one may go. With `identity: {{}}` first, Secrets are stored as they are.
+# Secrets are encrypted at rest with this key: keep a copy of it with every backup. The first provider encrypts, and
+# every start re-encrypts the Secrets of the others. To rotate the key, add a new one as the first, restart the cluster,
+# and then remove the old one. With `identity: {{}}` first, Secrets are stored unencrypted.
 # https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/
 apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration

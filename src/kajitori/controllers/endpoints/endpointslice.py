@@ -50,7 +50,7 @@ class EndpointSliceController(Controller):
         self.pods.add_index(BY_NODE, pod_node)
         self.events = context.recorder(self.name)
         self._times = TriggerTimes()
-        self._hints_told: dict[ObjectKey, dict[str, tuple[str, str, str]]] = {}
+        self._hints_reported: dict[ObjectKey, dict[str, tuple[str, str, str]]] = {}
         """The last event about topology hints, by Service and address type."""
 
     def sources(self) -> Iterable[Source]:
@@ -80,7 +80,7 @@ class EndpointSliceController(Controller):
         service = self.services.get(key)
         if service is None:
             self._times.forget(key)
-            self._hints_told.pop(key, None)
+            self._hints_reported.pop(key, None)
             return None
         if not service["spec"].get("selector") or service["spec"].get("type") == "ExternalName":
             return None
@@ -131,15 +131,15 @@ class EndpointSliceController(Controller):
             entry.pop("hints", None)  # the annotation takes precedence over `trafficDistribution`
             by_type.setdefault(kind, []).append(entry)
         for kind, endpoints in by_type.items():
-            told = ("Normal", "TopologyAwareHintsEnabled", "Topology Aware Hints has been enabled")
+            reported = ("Normal", "TopologyAwareHintsEnabled", "Topology Aware Hints has been enabled")
             try:
                 topology.assign(endpoints, topology.zone_capacities(self.nodes.list()))
             except topology.NoHints as why:
-                told = ("Warning", "TopologyAwareHintsDisabled", str(why))
-            known = self._hints_told.setdefault(key_of(service), {})
-            if known.get(kind) != told:
-                known[kind] = told
-                self.events.event(service, *told[:2], f"{told[2]}, addressType: {kind}")
+                reported = ("Warning", "TopologyAwareHintsDisabled", str(why))
+            known = self._hints_reported.setdefault(key_of(service), {})
+            if known.get(kind) != reported:
+                known[kind] = reported
+                self.events.event(service, *reported[:2], f"{reported[2]}, addressType: {kind}")
 
     def _zone_of(self, pod: Object) -> str:
         node = self.nodes.get(ObjectKey("", node_name(pod)))

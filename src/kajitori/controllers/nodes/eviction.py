@@ -22,14 +22,14 @@ def pod_toleration_s(pod: Object, taints: Sequence[Object]) -> float | None:
 
     If several tolerations fit a taint, the first one counts.
     """
-    patience: list[float] = []
+    timeout: list[float] = []
     for taint in taints:
         fitting = next((t for t in pod["spec"].get("tolerations") or () if tolerates((t,), taint)), None)
         if fitting is None:
             return 0.0
         if (seconds := fitting.get("tolerationSeconds")) is not None:
-            patience.append(max(0.0, seconds))
-    return min(patience, default=None)
+            timeout.append(max(0.0, seconds))
+    return min(timeout, default=None)
 
 
 REPLACED = Backoff(initial_s=1.0, max_s=300.0)

@@ -143,11 +143,11 @@ def node_status(
     problem: str = "",
 ) -> Object:
     """`problem` is the reason why the node is not ready although its runtime is."""
-    told: Object = {}
+    reported: Object = {}
     if health is not None and health.handlers:
-        told["runtimeHandlers"] = [_handler(name, features) for name, features in health.handlers.items()]
+        reported["runtimeHandlers"] = [_handler(name, features) for name, features in health.handlers.items()]
     if health is not None and health.strict_groups is not None:
-        told["features"] = {"supplementalGroupsPolicy": health.strict_groups}
+        reported["features"] = {"supplementalGroupsPolicy": health.strict_groups}
     largest = sorted(images, key=lambda image: image.size_bytes, reverse=True)[:IMAGES_MAX]
     return {
         "capacity": capacity(machine, config),
@@ -177,7 +177,7 @@ def node_status(
             for image in largest
             if image.tags or image.digests
         ],
-        **told,
+        **reported,
     }
 
 

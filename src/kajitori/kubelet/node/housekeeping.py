@@ -40,7 +40,7 @@ logger = logging.getLogger(__name__)
 
 IMAGES_EVERY_S = 300.0
 
-TellNode = Callable[[str, str, str], None]
+ReportNode = Callable[[str, str, str], None]
 """Type, reason and message of an event about the node."""
 
 
@@ -52,7 +52,7 @@ class Housekeeping:
         clock: Clock,
         workers: Callable[[], Iterable[PodWorker]],
         metrics: AgentMetrics | None = None,
-        record_event: TellNode = lambda type_, reason, message: None,
+        record_event: ReportNode = lambda type_, reason, message: None,
     ) -> None:
         self._config = config
         self._runtime = runtime

@@ -70,8 +70,8 @@ class NodeRegistration:
         self._node: Object = {}
         self._lease: Object | None = None
         self._changed = asyncio.Event()
-        self._told: Object = {}
-        self._told_at_s = float("-inf")
+        self._reported: Object = {}
+        self._reported_at_s = float("-inf")
         self._seen = _Seen(None, RuntimeVersion("containerd", ""), ())
         self._seen_at_s = float("-inf")
         self._responses = False
@@ -85,11 +85,11 @@ class NodeRegistration:
     def seen(self, node: Object) -> None:
         """Take in the Node as the API has it. After a long silence its conditions are set to Unknown there, and others
         may add resources."""
-        if not self._told or _revision(node) <= _revision(self._node):
+        if not self._reported or _revision(node) <= _revision(self._node):
             return
         if _verdicts(node) == _verdicts(self._node) and extended_resources(node) == extended_resources(self._node):
             return
-        self._node, self._told = node, node.get("status") or {}
+        self._node, self._reported = node, node.get("status") or {}
         self.changed()
 
     async def run(self) -> None:
@@ -100,7 +100,7 @@ class NodeRegistration:
             group.create_task(self._keep_lease(), name="node lease")
 
     async def _status(self) -> Object:
-        old = self._told or self._node.get("status") or {}
+        old = self._reported or self._node.get("status") or {}
         self._responses = False
         try:
             self._seen = await self._observe()
@@ -149,7 +149,7 @@ class NodeRegistration:
             created = await self._client.create(NODE, node)
         except AlreadyExists:
             return await self._adopt(labels_of(node))
-        self._told = node["status"]
+        self._reported = node["status"]
         return created
 
     async def _adopt(self, wanted: Mapping[str, str]) -> Object:
@@ -176,7 +176,7 @@ class NodeRegistration:
         when it is old."""
         status = await self._status()
         is_ready = any(c["type"] == "Ready" and c["status"] == "True" for c in status["conditions"])
-        if _essence(status) == _essence(self._told) and not self._is_stale():
+        if _essence(status) == _essence(self._reported) and not self._is_stale():
             return is_ready and self._responses
         # A strategic merge would take two addresses of one type for the same.
         change = {"status": {**status, "addresses": [*status["addresses"], {"$patch": "replace"}]}}
@@ -184,7 +184,7 @@ class NodeRegistration:
             self._node = await self._client.patch(
                 NODE, self._config.node_name, change, patch_type=PatchType.STRATEGIC, subresource="status"
             )
-            self._told, self._told_at_s = status, self._clock.monotonic()
+            self._reported, self._reported_at_s = status, self._clock.monotonic()
         except NotFound:
             await self._register()
         except (StatusError, Disconnected) as error:
@@ -193,7 +193,7 @@ class NodeRegistration:
         return is_ready and self._responses
 
     def _is_stale(self) -> bool:
-        return self._clock.monotonic() - self._told_at_s >= self._config.status_every_s
+        return self._clock.monotonic() - self._reported_at_s >= self._config.status_every_s
 
     async def _keep_lease(self) -> None:
         failures = 0

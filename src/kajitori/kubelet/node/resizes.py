@@ -67,8 +67,8 @@ class Resizes:
                 state.resize_generation, state.resize_error = generation, ""
                 worker.record_event("Normal", "ResizeStarted", resize_message("started", pod, generation))
         else:
-            told = state.wanted if state.resize_rejected else None
-            if told is None or told["metadata"].get("generation") != generation:
+            reported = state.wanted if state.resize_rejected else None
+            if reported is None or reported["metadata"].get("generation") != generation:
                 worker.record_event(
                     "Warning", "ResizeDeferred", resize_message(rejection[0], pod, generation, rejection[1])
                 )

@@ -117,8 +117,8 @@ def _last_state(
 
 def _restart_count(state: PodState, name: str) -> int:
     """The restart count never goes back, though old records are removed."""
-    told = (s.get("restartCount") or 0 for s in reported_containers(state.pod) if s["name"] == name)
-    return max(state.attempts.get(name, 0), *told, 0)
+    reported = (s.get("restartCount") or 0 for s in reported_containers(state.pod) if s["name"] == name)
+    return max(state.attempts.get(name, 0), *reported, 0)
 
 
 def _ready(state: PodState, newest: ContainerRecord | None, kind: ContainerKind, started: bool) -> bool:

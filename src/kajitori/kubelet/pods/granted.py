@@ -21,14 +21,14 @@ def as_reported(pod: Object, *, in_force: bool = False) -> Object:
     """The pod with the resources that its own status shows: those that an earlier agent has granted, or with `in_force`
     those that it has also set."""
     status, spec = pod.get("status") or {}, pod["spec"]
-    told = {entry["name"]: entry for key in _STATUSES for entry in status.get(key) or ()}
+    reported = {entry["name"]: entry for key in _STATUSES for entry in status.get(key) or ()}
 
     def requests_and_limits(shown: Object) -> tuple[Object, Object]:
         requests = shown["resources"].get("requests") if in_force else shown.get("allocatedResources")
         return requests or {}, shown["resources"].get("limits") or {}
 
     def granted(container: Object) -> Object | None:
-        entry = told.get(container["name"]) or {}
+        entry = reported.get(container["name"]) or {}
         if "resources" not in entry:
             return container.get("resources")
         return _amounts(*requests_and_limits(entry))
@@ -51,8 +51,8 @@ _CONTAINERS, _STATUSES = ("containers", "initContainers"), ("containerStatuses",
 
 def waiting_resize(pod: Object) -> tuple[str, str] | None:
     """The reason and message with which an earlier agent has put a resize off."""
-    told = condition_of(pod, PENDING)
-    return (told.get("reason") or "", told.get("message") or "") if told else None
+    reported = condition_of(pod, PENDING)
+    return (reported.get("reason") or "", reported.get("message") or "") if reported else None
 
 
 def _amounts(requests: Object | None, limits: Object | None) -> Object:

@@ -24,8 +24,8 @@ def resizable(pod: Object, container: Object) -> Amounts:
     found = {}
     for owner, prefix in ((container, ""), (pod["spec"], "pod ")):
         for side in ("limits", "requests"):
-            told = (owner.get("resources") or {}).get(side) or {}
-            if amounts := {name: str(told[name]) for name in RESIZABLE if name in told}:
+            reported = (owner.get("resources") or {}).get(side) or {}
+            if amounts := {name: str(reported[name]) for name in RESIZABLE if name in reported}:
                 found[prefix + side] = amounts
     return found
 

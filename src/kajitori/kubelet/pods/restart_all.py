@@ -22,8 +22,8 @@ CONDITION = "AllContainersRestarting"
 def is_restarting_all(state: PodState) -> bool:
     """Whether all containers are being restarted, also when the previous agent began it: containers that were ended for
     this do not end the pod."""
-    told = may_restart_all(state.spec) and condition_is(state.pod, CONDITION)
-    return state.restarting_all or (told and any(True for _ in _asking(state)))
+    reported = may_restart_all(state.spec) and condition_is(state.pod, CONDITION)
+    return state.restarting_all or (reported and any(True for _ in _asking(state)))
 
 
 def restart_all(state: PodState, now_s: float, plan: Plan) -> bool:

@@ -266,8 +266,8 @@ def reported_runs(pod: Object) -> Iterator[ContainerRecord]:
 
 
 def _moment(shown: Object | None, field: str) -> float:
-    told = (shown or {}).get(field)
-    return parse_timestamp(told) if told else 0.0
+    reported = (shown or {}).get(field)
+    return parse_timestamp(reported) if reported else 0.0
 
 
 def _as_lost(run: ContainerRecord) -> ContainerRecord:

@@ -80,11 +80,11 @@ def _status_of(state: PodState, container: Object, field: str, old: Object, endi
     """A container that was reported as permanently terminated keeps that status, though it may run again in a new
     sandbox."""
     status = container_status(state, container, ending=ending)
-    told = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)
-    ended = ((told or {}).get("state") or {}).get("terminated")
-    if told is None or ended is None or "terminated" in status["state"] or may_restart_all(state.spec):
+    reported = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)
+    ended = ((reported or {}).get("state") or {}).get("terminated")
+    if reported is None or ended is None or "terminated" in status["state"] or may_restart_all(state.spec):
         return status
-    return status if restarts_after(state.spec, container, ended.get("exitCode") or 0) else told
+    return status if restarts_after(state.spec, container, ended.get("exitCode") or 0) else reported
 
 
 def is_own(condition: Object) -> bool:
@@ -211,7 +211,7 @@ def _conditions(
     ]
     resizes = [] if phase in TERMINAL else _resize_conditions(state)
     kept = {(c["type"], c.get("reason")) for c in resizes}
-    # A resize that waits for another reason than before begins to wait anew.
+    # A resize that waits for another reason than before begins to wait again.
     conditions = [c for c in conditions if c["type"] not in RESIZES or (c["type"], c.get("reason")) in kept]
     found += resizes + _restart_conditions(state)
     if state.end is not None and state.end.reason in DISRUPTIONS and state.end.disrupted:

@@ -18,11 +18,11 @@ RETRY = Backoff(initial_s=0.2, max_s=10.0)
 
 
 class StatusWriter:
-    def __init__(self, client: Client, clock: Clock, told: Object) -> None:
-        """`told` is the status that the API is known to have."""
+    def __init__(self, client: Client, clock: Clock, reported: Object) -> None:
+        """`reported` is the status that the API is known to have."""
         self._client = client
         self._clock = clock
-        self._told = told
+        self._reported = reported
         self._wanted: tuple[Object, Object] | None = None
         self._task: asyncio.Task[None] | None = None
         self._revision = 0
@@ -36,7 +36,7 @@ class StatusWriter:
         """
         if self._wanted is not None or not self._revision or int(pod["metadata"]["resourceVersion"]) <= self._revision:
             return False
-        return _own_part(pod.get("status") or {}) != _own_part(self._told)
+        return _own_part(pod.get("status") or {}) != _own_part(self._reported)
 
     def write(self, pod: Object, status: Object) -> None:
         self._wanted = (pod, status)
@@ -56,7 +56,7 @@ class StatusWriter:
         failures = 0
         while self._wanted is not None:
             pod, status = self._wanted
-            patch = status_patch(uid_of(pod), self._told, status)
+            patch = status_patch(uid_of(pod), self._reported, status)
             try:
                 written = await self._client.patch(
                     POD, name_of(pod), patch, namespace_of(pod), patch_type=PatchType.STRATEGIC, subresource="status"
@@ -78,7 +78,7 @@ class StatusWriter:
                 await self._clock.sleep(RETRY.delay_s(failures))
                 continue
             failures = 0
-            self._told, self._revision = status, int(written["metadata"]["resourceVersion"])
+            self._reported, self._revision = status, int(written["metadata"]["resourceVersion"])
             if self._wanted is not None and self._wanted[1] is status:
                 self._wanted = None
 

@@ -62,7 +62,7 @@ class Template:
 
 
 def read_template(line: Line) -> Template:
-    """template CLASS TYPE [ZONES...] { match PATTERNS... | answer|additional|authority RECORDS... | rcode CODE |
+    """template CLASS TYPE [ZONES...] { match PATTERNS... | `answer|additional|authority` RECORDS... | rcode CODE |
     fallthrough [ZONES...] }"""
     network, kind, zones = line.words[0], read_type(line.words[1]), line.zones(line.words[2:])
     if network.upper() not in ("IN", "ANY"):

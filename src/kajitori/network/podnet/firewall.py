@@ -1,6 +1,6 @@
 """Lets the cluster's own traffic pass a host firewall that would drop it.
 
-Docker and many hardened hosts drop forwarded packets; `ufw enable` drops incoming ones, by which pods reach the name
+Docker and many hardened hosts drop forwarded packets; `ufw enable` drops incoming ones, by which pods reach the DNS
 server and the API. Accepting packets in a table of our own would not help, since a packet must pass every table. So the
 rules are inserted at the head of the chain that drops, with a comment by which they are found again.
 """

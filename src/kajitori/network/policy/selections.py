@@ -31,8 +31,8 @@ class Selections:
     """Only selections that are watched are kept. While a namespace is not known, its pods are in no selection by
     labels of namespaces."""
 
-    def __init__(self, told: SelectionListener) -> None:
-        self._told = told
+    def __init__(self, reported: SelectionListener) -> None:
+        self._reported = reported
         self._pods: dict[ObjectKey, Pod] = {}
         self._by_namespace: defaultdict[str, LabelIndex[ObjectKey]] = defaultdict(LabelIndex)
         self._namespaces: LabelIndex[str] = LabelIndex()
@@ -62,7 +62,7 @@ class Selections:
             self._by_namespace[key.namespace].add(key, new.labels)
             self._pods[key] = new
         for peers in before | now:
-            self._told(peers, old if peers in before else None, new if peers in now else None)
+            self._reported(peers, old if peers in before else None, new if peers in now else None)
 
     def put_namespace(self, name: str, labels: Labels | None) -> None:
         """None removes the namespace."""
@@ -80,7 +80,7 @@ class Selections:
             pods = self._by_namespace.get(name)
             for pod in [self._pods[key] for key in pods.matching(EVERYTHING)] if pods else ():
                 for peers in index.matching(pod.labels):
-                    self._told(peers, *((pod, None) if index in before else (None, pod)))
+                    self._reported(peers, *((pod, None) if index in before else (None, pod)))
 
     def pods(self, peers: Peers) -> Iterator[Pod]:
         """The pods of a selection now, whether it is watched or not."""
@@ -92,7 +92,7 @@ class Selections:
         )
 
     def watch(self, peers: Peers) -> Iterator[Pod]:
-        """The pods of the selection now. `told` is called for every later change."""
+        """The pods of the selection now. `reported` is called for every later change."""
         self._watched[peers] = self._watched.get(peers, 0) + 1
         if self._watched[peers] == 1:
             index = self._index(peers)

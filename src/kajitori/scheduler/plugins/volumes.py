@@ -175,7 +175,7 @@ async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handl
     cluster = handle.cluster
     done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
     keys = {ObjectKey(pod.namespace, name) for name in pod.claims}
-    told: set[ObjectKey] = set()
+    reported: set[ObjectKey] = set()
 
     def check() -> None:
         if done.done():
@@ -183,8 +183,8 @@ async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handl
         for key in planned.made:
             claim = cluster.claims.get(key, {"metadata": {}})
             if (claim["metadata"].get("annotations") or {}).get(claims.SELECTED_NODE) == node:
-                told.add(key)
-            elif key in told:
+                reported.add(key)
+            elif key in reported:
                 done.set_exception(VolumesNotBound(f'provisioning failed for PVC "{key.name}"'))
                 return
         if why := _out_of_reach(pod, node, cluster):

@@ -35,7 +35,7 @@ TOKEN = User("system:bootstrap:abcdef", ("system:bootstrappers", GROUP, "system:
 
 
 def at_a_server(folder: Path, scenario: Callable[[Secured, Client], Awaitable[None]]) -> None:
-    """Tell the scenario to a whole API server; its client has the rights of a token."""
+    """Tell the scenario to a whole API server; its client has the permissions of a token."""
     published = JoiningFacts(
         reached_at=SERVER,
         ca=b"",

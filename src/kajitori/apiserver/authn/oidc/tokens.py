@@ -87,6 +87,6 @@ class IdTokens:
         if not isinstance(begins, int | float) or begins > now_s + _EARLY_S:
             raise ClaimRejected("not valid yet")
         named = claims.get("aud")
-        told = [named] if isinstance(named, str) else named if isinstance(named, list) else []
-        if not any(audience in self._issuer.audiences for audience in told):
+        reported = [named] if isinstance(named, str) else named if isinstance(named, list) else []
+        if not any(audience in self._issuer.audiences for audience in reported):
             raise ClaimRejected("the audience does not match")

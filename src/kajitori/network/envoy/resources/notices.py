@@ -39,14 +39,14 @@ class Notices:
 
     def __init__(self) -> None:
         self._since: Mapping[Notice, float] = {}
-        self._told: frozenset[Notice] = frozenset()
+        self._reported: frozenset[Notice] = frozenset()
 
     def update(self, current: Iterable[Notice], now_s: float) -> tuple[list[Notice], float | None]:
         """The notices to send now, and the seconds after which to call this again."""
         self._since = {notice: self._since.get(notice, now_s) for notice in current}
-        self._told &= self._since.keys()
-        waiting = {notice: since_s + GRACE_S for notice, since_s in self._since.items() if notice not in self._told}
+        self._reported &= self._since.keys()
+        waiting = {notice: since_s + GRACE_S for notice, since_s in self._since.items() if notice not in self._reported}
         due = sorted(notice for notice, due_s in waiting.items() if due_s <= now_s)
-        self._told |= set(due)
+        self._reported |= set(due)
         later = [due_s - now_s for due_s in waiting.values() if due_s > now_s]
         return due, min(later, default=None)

@@ -1,4 +1,4 @@
-"""The user, his rights, the options and other objects have the same effect on a copy as on any other create."""
+"""The user, his permissions, the options and other objects have the same effect on a copy as on any other create."""
 
 import re
 from collections.abc import Awaitable, Callable
@@ -186,7 +186,7 @@ def test_a_lost_right_counts_though_the_body_is_equal(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         for _ in range(2):
             assert (await create(world, f"{RBAC}/namespaces/team/roles", body, "admin")).status == 201
-        for _ in range(2):  # an editor may not make roles, and nobody one with more rights than his own
+        for _ in range(2):  # an editor may not make roles, and nobody one with more permissions than his own
             assert (await create(world, f"{RBAC}/namespaces/team/roles", body, "editor")).status == 403
             assert (await create(world, PODS, pod(), "editor")).status == 201
         assert (await world.ask("root", "DELETE", f"{RBAC}/namespaces/team/rolebindings/edit")).status == 200
