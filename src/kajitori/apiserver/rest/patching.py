@@ -72,8 +72,8 @@ async def _apply_patch(
     repeated = await backend.offloader.run(size, repeated_keys, context.body) if judged else []
 
     def applied(live: Object | None) -> Object:
-        config = check_configuration(resource, orjson.loads(orjson.dumps(document)))
-        config["metadata"] = config.get("metadata") or {}
+        config = check_configuration(resource, document)
+        config = {**config, "metadata": config.get("metadata") or {}}
         now = timestamp(backend.clock.now())
         obj = apply.apply(resource, live, config, options.manager, now, force=options.force, subresource=subresource)
         _report_repeated_keys(context, repeated, options.field_validation)
