@@ -18,7 +18,7 @@ def main() -> None:
     try:
         record, before = require_record(layout), _certificates(layout)
         renew(layout, record, time.time())
-        # The parts of that release read their certificates only at their start.
+        # The components of that release read their certificates only at their start.
         changed = _certificates(layout) != before
         sys.stdout.writelines(f"{component.name}\n" for component in components_of(record) if changed)
     except CommandError as error:

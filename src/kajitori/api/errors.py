@@ -185,7 +185,7 @@ _REPORTED_LENGTH_MAX = 1024 * 1024
 
 
 def _bearable(errors: Iterable[FieldError]) -> list[FieldError]:
-    """The errors that one answer has room for; at least one."""
+    """The errors that fit in one response; at least one."""
     found: list[FieldError] = []
     length = 0
     for error in errors:

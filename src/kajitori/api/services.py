@@ -29,7 +29,7 @@ def wants_health_port(spec: Object) -> bool:
 
 
 def is_reachable(spec: Object) -> bool:
-    """Whether clients outside the cluster reach the service, so that it matters which nodes answer."""
+    """Whether clients outside the cluster reach the service, so that it matters which nodes respond."""
     return spec["type"] in _ON_EVERY_NODE or bool(spec["type"] == "ClusterIP" and spec.get("externalIPs"))
 
 

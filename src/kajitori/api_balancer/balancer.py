@@ -41,7 +41,7 @@ LATE_S = 0.6
 FAILURES_MAX = 5
 """A server that fails this many checks in a row is left for any that is ready, even a slow one."""
 START_S = 0.2
-"""The interval while no server has answered yet."""
+"""The interval while no server has responded yet."""
 AT_ONCE_S = 0.1
 """The pause before a check that a lost connection asks for."""
 LEARN_S, LEARN_FIRST_S = 60.0, 5.0
@@ -196,7 +196,7 @@ class ApiBalancer:
         self._found.set()
 
     async def _first(self, servers: Sequence[str]) -> str:
-        """The machine's own server if it is ready, else the one that answers first; empty when none does."""
+        """The machine's own server if it is ready, else the one that responds first; empty when none does."""
         if self._own in servers and await self._servers.is_ready(self._own):
             return self._own
         others = (server for server in servers if server != self._own)

@@ -1,7 +1,7 @@
 """Chooses the API server for a machine's connections. Pure: checks and connections are in `balancer.py`.
 
 The machine's own server comes first. Otherwise a machine keeps its server as long as that responds, and changes over to
-the one that answers first. When a server comes (back), each machine gives it its new connections with a chance of one
+the one that responds first. When a server comes (back), each machine gives it its new connections with a chance of one
 in the number of servers: all servers then have equal shares again, and no two machines move together.
 """
 

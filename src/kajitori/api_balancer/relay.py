@@ -174,7 +174,7 @@ class _ClientEnd(_End):
         return self.transport is not None and not self.transport.is_closing()
 
     def close(self) -> None:
-        """Part from the client when it has read all that came, and from the server at once."""
+        """Close the server connection at once, and the client connection when the client has read all data."""
         self.server = ""
         if self.transport is not None:
             self.transport.close()

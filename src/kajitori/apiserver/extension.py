@@ -40,8 +40,8 @@ class EverythingIsAllowed:
 
 @dataclass(frozen=True, slots=True)
 class Extension:
-    """`handlers` answer a subresource, or a resource's own verbs with subresource "". `path_handlers` answer a path and
-    everything below it; the longest path wins. `group_handlers` answer all paths of an aggregated group's version."""
+    """`handlers` serve a subresource, or a resource's own verbs with subresource "". `path_handlers` serve a path and
+    everything below it; the longest path wins. `group_handlers` serve all paths of an aggregated group's version."""
 
     authenticator: Authenticator = field(default_factory=EveryoneIsAdmin)
     authorizer: Authorizer = field(default_factory=EverythingIsAllowed)
@@ -51,7 +51,7 @@ class Extension:
     """Handlers of resources that are not in the registry, and therefore not in discovery."""
     path_handlers: Mapping[str, Handler] = field(default_factory=dict)
     group_handlers: Mapping[tuple[str, str], Handler] = field(default_factory=dict)
-    """By (group, version); they win over the registry. May be live: looked at for every request, unless empty."""
+    """By (group, version); they win over the registry. May be live: checked for every request, unless empty."""
     aggregation: Aggregation | None = None
     """The discovery and OpenAPI documents of those versions."""
     hooks: HookTable = field(default_factory=dict)

@@ -6,7 +6,7 @@ from kajitori.apiserver.requests.types import Handler
 
 
 class PathTable:
-    """`alone` answers single paths, `below` a path and everything under it. The longest entry wins."""
+    """`alone` serves single paths, `below` a path and everything under it. The longest entry wins."""
 
     def __init__(self, alone: Mapping[str, Handler], below: Mapping[str, Handler]) -> None:
         self._alone = alone

@@ -69,7 +69,7 @@ def credentials_of(request: Request, named: Mapping[str, str] = _NOBODY) -> Cred
 
 
 class Pipeline:
-    """Calling it answers a request; it raises nothing."""
+    """Calling it serves a request; it raises nothing."""
 
     def __init__(
         self, registry: Registry, clock: Clock, metrics: ServerMetrics, flow: FlowControl, dispatch: Dispatch

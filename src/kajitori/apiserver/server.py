@@ -198,7 +198,7 @@ class ApiServer:
         return ""
 
     async def _cache_follows(self) -> str:
-        """A server that lags behind the others' writes cannot answer reads."""
+        """A server that lags behind the others' writes cannot serve reads."""
         if not self._synced:
             return "the watch cache is initializing"
         try:

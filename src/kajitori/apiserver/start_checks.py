@@ -1,4 +1,4 @@
-"""Health checks named after upstream's post-start hooks, each with the part that does its work here.
+"""Health checks named after upstream's post-start hooks, each with the component that does its work here.
 
 Tools and dashboards ask for these by name. Each stands for a thing that this server does: it has been written at the
 start, or a loop keeps at it; a loop that has ended makes its checks fail.

@@ -125,7 +125,7 @@ _SCALE: dict[str, Verb] = {
 
 
 _ASKED = ("create",)
-"""The verbs of a review or a binding: answered by a handler, never stored, and so without names."""
+"""The verbs of a review or a binding: served by a handler, never stored, and so without names."""
 
 
 def has_route(resource: Resource, info: RequestInfo) -> bool:
@@ -154,7 +154,7 @@ def check_method(resource: Resource, info: RequestInfo, method: str) -> None:
 
 
 def _not_supported(resource: Resource, verb: str | None) -> MethodNotAllowed:
-    """Parts of custom objects are told apart by their handler, those of built-in ones by their routes."""
+    """Parts of custom objects are distinguished by their handler, those of built-in ones by their routes."""
     if resource.schema is None or verb is None:
         return method_not_allowed()
     kind = f"{resource.plural}.{resource.group}"

@@ -1,7 +1,7 @@
 """Assembles the server around the datastore: authentication, authorization, admission and the special endpoints.
 
-`build` wires the parts on `Objects`; `Security.start` brings the cluster's own objects into being and begins what runs
-in the background. The server's core takes the fields as they are.
+`build` wires the components on `Objects`; `Security.start` brings the cluster's own objects into being and begins what
+runs in the background. The server's core takes the fields as they are.
 """
 
 import asyncio
@@ -128,14 +128,14 @@ class SecurityConfig:
     authentication: AuthenticationSettings = field(default_factory=AuthenticationSettings)
     authorization: AuthorizationSettings = field(default_factory=AuthorizationSettings)
     components: Mapping[str, Check] = field(default_factory=dict)
-    """How the parts beside this server are, for componentstatuses."""
+    """The health of the components beside this server, for componentstatuses."""
     auditor: Auditor | None = None
     signing_s: int = LIFETIME_MAX_S
     """The longest life of a certificate that is signed on request."""
     signing_cas: CAs | None = None
     """CAs that sign those, instead of the PKI's own."""
     others_do: frozenset[str] = frozenset()
-    """Loops that do not run here, by their names in `build`."""
+    """Controllers that do not run here, by their names in `build`."""
     plugins_on: frozenset[str] = frozenset()
     plugins_off: frozenset[str] = frozenset()
     """Admission plugins by upstream's names."""
@@ -154,7 +154,7 @@ class SecurityConfig:
     """Facts for machines that join; None if no other machine reaches this server."""
     simulation: Callable[[Objects], Simulation] | None = None
     worker_group: WorkerGroup | None = None
-    """The other processes of this server. Only the first writes the bootstrap objects and runs the loops."""
+    """The other processes of this server. Only the first writes the bootstrap objects and runs the controllers."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -206,7 +206,7 @@ class Security:
         )
 
     def _runs(self, name: str) -> bool:
-        """The loops begin when all is written. Other processes than the first start after that."""
+        """The controllers begin when all is written. Other processes than the first start after that."""
         if self._worker_group is not None and not self._worker_group.is_first:
             return name == WRITTEN or (name in self._loops and not self._worker_group.ended_loops & self._bit_of(name))
         if name == WRITTEN:

@@ -84,7 +84,7 @@ def install(pki: Path, copies: Iterable[bytes]) -> None:
         _write(pki / name, content)
     for name, pair in cas.items():
         if pair.key != (pki / f"{name}.key").read_bytes():
-            # An interruption between certificate and key is repaired as that of a rotation here.
+            # An interruption between certificate and key is repaired in the same way as during a local rotation.
             write_pair(pki / f"{name}-next", pair)
         _write(pki / f"{name}.crt", pair.certificate)
         Rotation(pki, name).complete()

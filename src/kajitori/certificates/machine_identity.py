@@ -1,5 +1,5 @@
-"""The credentials and CA files with which a joined machine and its cluster authenticate each other. All parts of the
-machine act as its node."""
+"""The credentials and CA files with which a joined machine and its cluster authenticate each other. All components of
+the machine act as its node."""
 
 import contextlib
 from dataclasses import dataclass, replace

@@ -26,7 +26,7 @@ from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import Clock
 
 TIMEOUT_S, POLL_INTERVAL_S, AGAIN_S = 30.0, 1.0, 3.0
-"""The time in which all servers publish changed CAs and sign with them, and the pauses between two looks and
+"""The time in which all servers publish changed CAs and sign with them, and the pauses between two checks and
 between two requests."""
 _REJOIN = "run `kajitori down` here, then the join command that `kajitori token create` prints on a server"
 

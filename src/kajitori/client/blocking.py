@@ -23,7 +23,7 @@ from kajitori.client.kubeconfig import ClusterAccess
 
 DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 _KIND_SERVED_WITHIN_S = 10.0
-"""The time to wait for a kind whose definition has just been created."""
+"""The time to wait for a kind whose CRD has just been created."""
 _POLL_INTERVAL_S = 0.02
 TIMEOUT_S = 60.0
 __tracebackhide__ = True

@@ -17,8 +17,8 @@ _Identity = tuple[str, str, str, str | None, str, str, Hashable]
 
 
 class Cache:
-    """Informers by the resources that they watch: the same arguments give the same informer, so that parts share one
-    copy."""
+    """Informers by the resources that they watch: the same arguments give the same informer, so that components share
+    one copy."""
 
     def __init__(
         self, client: Client, clock: Clock, rng: random.Random | None = None, *, trim: Trim | None = None

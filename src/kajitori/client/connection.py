@@ -62,7 +62,7 @@ class Connection(asyncio.Protocol):
         """Raises Disconnected."""
         loop = asyncio.get_running_loop()
         if address.socket:
-            with suppress(OSError, Disconnected):  # the server on this machine is down, another one may answer
+            with suppress(OSError, Disconnected):  # the server on this machine is down, another one may respond
                 _, connection = await loop.create_unix_connection(lambda: cls(address), address.socket)
                 if address.greeting:
                     await connection._greet()

@@ -25,7 +25,7 @@ class IdleConnections:
         Raises Disconnected.
 
         `again` says whether the request may be repeated (RFC 9110, 9.2.2). Then it is sent again when a kept connection
-        proves to be dead, and once more when the server went away before it answered. After reading the whole body,
+        proves to be dead, and once more when the server went away before it responded. After reading the whole body,
         give the connection to `keep`; in every other case close it.
         """
         lost = 0

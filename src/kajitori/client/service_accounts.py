@@ -1,7 +1,7 @@
 """Requests as a service account: each controller writes under its own name, with its own permissions.
 
 The code that starts a loop sets ACTING once in the loop's task; everything that the loop starts inherits it
-(`contextvars`). Watches belong to all loops, and keep the client's own identity.
+(`contextvars`). Watches belong to all controllers, and keep the client's own identity.
 """
 
 import asyncio

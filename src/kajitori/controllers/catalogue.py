@@ -83,11 +83,11 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "ttl-controller": (NodeTtlController,),
     "volumeattributesclass-protection-controller": (AttributesProtection,),
 }
-"""Maps upstream's names, which `names` lists too, to the loops."""
+"""Maps upstream's names, which `names` lists too, to the controllers."""
 
 
 def chosen(choice: Choice, *, pod_groups: bool = False) -> tuple[Factory, ...]:
-    """The loops to run. Discovery is always among them, because all others need the list of kinds."""
+    """The controllers to run. Discovery is always among them, because all others need the list of kinds."""
     wanted = (loop for name, loops in LOOPS.items() if choice.runs(name) for loop in loops)
     return (DiscoveryController, *(loop for loop in wanted if pod_groups or loop is not PodGroupProtection))
 

@@ -37,7 +37,7 @@ class Context:
         self.writes = Writes(client, cache, clock)
         self.metrics = Metrics()
         self.figures = self.metrics  # the released name
-        """The loops' metrics, with upstream's names."""
+        """The controllers' metrics, with upstream's names."""
         self.kinds = Kinds(client, self.informer, cache, clock)
 
     def informer(self, resource: Resource) -> Informer:

@@ -35,8 +35,8 @@ class DiscoveryController(Controller):
     async def reconcile(self, key: ObjectKey) -> float | None:
         await self.context.kinds.refresh()
         definitions = self.context.informer(CUSTOM_RESOURCE_DEFINITION).list()
-        # An established definition may appear in discovery a moment after its own status says so (or never, when an API
-        # server behind ours serves its group). A server that did not answer delays the deletion of every namespace.
+        # An established CRD may appear in discovery a moment after its own status says so (or never, when an API
+        # server behind ours serves its group). A server that did not respond delays the deletion of every namespace.
         missing = any(condition_is(d, "Established") and not self._is_served(d) for d in definitions)
         self._incomplete = self._incomplete + 1 if missing or self.context.kinds.failed else 0
         return RETRY.delay_s(self._incomplete) if self._incomplete else None

@@ -1,7 +1,7 @@
 """Lists every served kind that can be listed, watched and deleted, for controllers that deal with all of them.
 
 Built-in kinds and those of CustomResourceDefinitions are both found through discovery, and each gets an informer.
-`discovery.DiscoveryController` refreshes the list when a definition changes.
+`discovery.DiscoveryController` refreshes the list when a CRD changes.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Upstream's names of the controllers, as `--controllers` takes them, and the choice of those to run. The loops
+"""Upstream's names of the controllers, as `--controllers` takes them, and the choice of those to run. The controllers
 themselves are in `catalogue` or in the API server.
 """
 
@@ -65,7 +65,7 @@ ABSENT = {
     "storage-version-migrator-controller": "svm",
     "storageversion-garbage-collector-controller": "storage-version-gc",
 }
-"""Upstream's loops that do not exist here; the option accepts their names."""
+"""Upstream's controllers that do not exist here; the option accepts their names."""
 
 IN_API_SERVER = {
     "certificatesigningrequest-signing-controller": "certificate signing",
@@ -74,7 +74,7 @@ IN_API_SERVER = {
     "serviceaccount-token-controller": "token secrets",
     "validatingadmissionpolicy-status-controller": "type checking of policies",
 }
-"""Loops that run in the API server, with the API server's names for them."""
+"""Controllers that run in the API server, with the API server's names for them."""
 
 QUEUES = {
     "bootstrap-signer-controller": "bootstrap_signer_queue",
@@ -111,7 +111,7 @@ QUEUES = {
     "ttl-controller": "ttlcontroller",
     "volumeattributesclass-protection-controller": "vacprotection",
 }
-"""Names of loops' queues in workqueue_*; other queues have the name of their loop."""
+"""Names of controllers' queues in workqueue_*; other queues have the name of their controller."""
 
 _CANONICAL = {alias: name for name, alias in (ALIASES | ABSENT).items() if alias}
 

@@ -28,7 +28,7 @@ STARTS = Backoff(initial_s=1.0, max_s=300.0)
 STEADY_S = 600.0
 """A loop that ran this long before it failed starts again with the shortest back-off."""
 LISTED_WITHIN_S = 30.0
-"""If a kind cannot be listed, the loops that need it wait; the others start after this time at the latest."""
+"""If a kind cannot be listed, the controllers that need it wait; the others start after this time at the latest."""
 
 log = logging.getLogger("kajitori.controllers")
 
@@ -61,7 +61,7 @@ class ControllerManager:
         self.controllers: list[Loop[Any]] = []
         self._needed: dict[str, frozenset[Informer]] = {}
         self.troubles: dict[str, str] = {}
-        """Loops that do not run, with the reason."""
+        """Controllers that do not run, with the reason."""
         for make in controllers:
             self.context.asked.clear()
             controller = make(self.context)

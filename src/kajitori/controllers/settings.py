@@ -54,7 +54,7 @@ class Settings:
     control_plane_nodes: tuple[str, ...] = ()
     """The nodes on the control plane's own machine."""
     machine_ports: Mapping[tuple[str, int], str] = field(default_factory=dict)
-    """The ports, by protocol and number, that parts of the cluster use on the control plane's own machine."""
+    """The ports, by protocol and number, that components of the cluster use on the control plane's own machine."""
     node_grace_s: float = 50.0
     """The time without a sign of life after which a node counts as unreachable; its lease is renewed every 10 s."""
     node_startup_grace_s: float = 60.0

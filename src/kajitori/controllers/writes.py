@@ -39,7 +39,7 @@ class Writes:
         self._lost = LostResponses(client, clock, self.see)
         self._deadlines = Deadlines(clock, CACHE_WAIT_MAX_S)
         self.under_way = 0
-        """The number of writes that the server has not answered yet."""
+        """The number of writes that the server has not acknowledged yet."""
         self._informers: dict[Hashable, Informer] = {}
         self._waiting: dict[
             tuple[Hashable, ObjectKey], list[tuple[Callable[[Object | None], bool], asyncio.Future[bool]]]

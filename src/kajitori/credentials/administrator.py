@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 def ask(layout: Layout, question: Callable[[Client], Awaitable[T]]) -> T:
-    """The response to the question. Raises NotFound, and CommandError for every other failure."""
+    """The response to the request. Raises NotFound, and CommandError for every other failure."""
 
     async def respond() -> T:
         client = HttpClient(read_kubeconfig(layout.kubeconfig), SystemClock())

@@ -1,4 +1,4 @@
-"""Keeps a short past of the CPU and memory usage that was looked at. `metrics.k8s.io` has only the present."""
+"""Keeps a short history of the CPU and memory usage that was viewed. `metrics.k8s.io` has only the present."""
 
 import asyncio
 from collections import deque
@@ -14,7 +14,7 @@ from kajitori.kit.cache import BoundedCache
 INTERVAL_S = 5.0
 SAMPLES_MAX = 360
 SERIES_MAX = 12
-"""Beyond that, the series that was looked at longest ago is dropped."""
+"""Beyond that, the series that was viewed least recently is dropped."""
 
 Sample = tuple[float, int, int]
 """The time in seconds since the epoch, CPU in thousandths of a core, and memory in bytes."""

@@ -15,7 +15,7 @@ from kajitori.network.layout import ClusterNetwork
 
 NODE_BITS: Mapping[int, tuple[int, int]] = {4: (16, 25), 6: (48, 121)}
 SERVICE_BITS: Mapping[int, tuple[int, int]] = {4: (12, 28), 6: (64, 124)}
-"""The allowed prefix lengths: enough room for the nodes that one machine can have, and for the first Services."""
+"""The allowed prefix lengths: enough addresses for the nodes that one machine can have, and for the first Services."""
 
 
 def cluster_network(record: ClusterRecord) -> ClusterNetwork:

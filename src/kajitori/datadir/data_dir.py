@@ -72,7 +72,7 @@ def reject_unmountable(layout: Layout) -> None:
 
 
 def full_disk(layout: Layout) -> str:
-    """The message about a disk that is too full for the store; empty when there is room."""
+    """The message about a disk that is too full for the store; empty when there is enough space."""
     there = next(path for path in (layout.root, *layout.root.parents) if path.is_dir())
     free = shutil.disk_usage(there).free
     return (

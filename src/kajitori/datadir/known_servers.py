@@ -16,11 +16,11 @@ from kajitori.kit.clock import Clock, within
 from kajitori.kit.files import replace_file
 
 RESPONSE_S, RESPONSE_MAX_S = 2.1, 10.0
-"""The limit for a response. A server without its store says so after two seconds. Where answers usually take long,
+"""The limit for a response. A server without its store says so after two seconds. Where responses usually take long,
 since a machine is overloaded, the limit is `SLACK` times as long as they take."""
 SLACK, FADING = 4.0, 0.9
 READY = "/readyz?exclude=etcd&exclude=etcd-readiness"
-"""A server whose memory follows the store has a store that responds, so that one question to the store is enough."""
+"""A server whose memory follows the store has a store that responds, so that one query to the store is enough."""
 CERTIFIED = "127.0.0.1"
 """A name in the certificates of all API servers, so that one name fits every address."""
 
@@ -33,10 +33,10 @@ class KnownServers:
         self._clock = clock
         self._clients: dict[str, HttpClient] = {}
         self._usual_s = 0.0
-        """The time of the slowest answer; each faster one brings it down a little."""
+        """The time of the slowest response; each faster one brings it down a little."""
 
     async def is_ready(self, server: str) -> bool:
-        """A server that rejects the question still serves: only its own errors count."""
+        """A server that rejects the request still serves: only its own errors count."""
         limit_s = min(max(RESPONSE_S, SLACK * self._usual_s), RESPONSE_MAX_S)
         began_s = self._clock.monotonic()
         try:

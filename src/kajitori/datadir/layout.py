@@ -52,7 +52,7 @@ class EtcdLayout:
 
     @property
     def members(self) -> Path:
-        """The addresses at which all members answered last: `HOST:PORT`."""
+        """The addresses at which all members last responded: `HOST:PORT`."""
         return self.root / "members.json"
 
     @property

@@ -46,7 +46,7 @@ async def take_part(layout: Layout, record: ClusterRecord, clock: Clock, others:
     shutil.rmtree(layout.etcd.data, ignore_errors=True)
     layout.etcd.restored.unlink(missing_ok=True)
     permit_birth(layout, members, joins=True)
-    # A learner answers no requests yet, so this server begins with the others.
+    # A learner serves no requests yet, so this server begins with the others.
     remember_members(layout, others)
 
 

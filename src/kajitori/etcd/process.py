@@ -28,7 +28,7 @@ SETTINGS = {
     # After the leader is lost, the others wait once to twice the second time: a new one stands within two seconds.
     "heartbeat-interval": 100,
     "election-timeout": 800,
-    # Clients look often whether their member still lives.
+    # Clients often check whether their member is alive.
     "grpc-keepalive-min-time": "1s",
 }
 OWN_STOP_S = 8.0

@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 class Clock(Protocol):
-    """The time functions that every part uses. All values are in seconds."""
+    """The time functions that every component uses. All values are in seconds."""
 
     def now(self) -> float:
         """Wall time in seconds since the epoch, for timestamps in objects."""

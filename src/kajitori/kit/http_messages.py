@@ -38,7 +38,7 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Failure(Exception):
-    """An error answer; plain text, as in the kubelet's API."""
+    """An error response; plain text, as in the kubelet's API."""
 
     status: HTTPStatus
     message: str

@@ -9,7 +9,7 @@ T = TypeVar("T")
 
 
 class Latest(Generic[T]):
-    """Everybody gets a response that is not older than their question: a request is shared by those who asked before it
+    """No caller gets a response that is older than its call: a request is shared by those who asked before it
     was sent. While one is in flight, the next waits for it, but no longer than `wait_max_s`."""
 
     def __init__(self, ask: Callable[[], Awaitable[T]], wait_max_s: float) -> None:

@@ -15,7 +15,7 @@ class TokenBucket:
         self.left = self.burst
 
     def take(self, now_s: float) -> bool:
-        """Whether there is room for one more event; if so, it is counted."""
+        """Whether one more event is allowed; if so, it is counted."""
         self.left = min(self.burst, self.left + (now_s - self.filled_s) * self.per_s)
         self.filled_s = now_s
         if self.left < 1:

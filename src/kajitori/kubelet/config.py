@@ -40,7 +40,7 @@ class KubeletConfig:
     """Whether the node's API serves logs, exec, attach, port forwarding and profiles."""
     healthz_address: str = "127.0.0.1"
     healthz_port: int = 10248
-    """The port where /healthz answers without TLS; 0 for none."""
+    """The port where /healthz responds without TLS; 0 for none."""
     cluster_dns: tuple[str, ...] = ("10.96.0.10",)
     cluster_domain: str = "cluster.local"
     resolv_conf: Path | None = Path("/etc/resolv.conf")
@@ -88,7 +88,7 @@ class KubeletConfig:
     image_gc_low_percent: int = 80
     image_gc_min_age_s: float = 120.0
     image_gc_max_age_s: float = 0.0
-    """Unused images older than this are removed even when there is room; 0 for never."""
+    """Unused images older than this are removed even when there is enough space; 0 for never."""
     credential_providers: Path = Path("/var/lib/kubelet/credential-provider-config.yaml")
     """The file that lists the programs which know credentials of registries; without it there are none."""
     credential_programs: Path = Path("/var/lib/kubelet/credential-provider")

@@ -78,7 +78,7 @@ class Kubelet:
         around_pull: AroundPull | None = None,
         volumes_changed: Callable[[], None] = lambda: None,
     ) -> None:
-        """`cache` must be run by the caller, who may share it with other parts of the node.
+        """`cache` must be run by the caller, who may share it with other components of the node.
 
         `furnish` prepares the runtime before the node takes pods. `volumes_changed` is called in a thread when the
         directory of a local-path volume appears or disappears, and may raise OSError.

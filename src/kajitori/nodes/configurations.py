@@ -86,7 +86,7 @@ def ingress_config(layout: Layout, record: ClusterRecord, node: str) -> IngressC
         ingress_directory(layout, node),
         _ingress_ports(record),
         reserved=_own_ports(record),
-        # The first machine tells where Ingresses are served; several writers would contradict one another.
+        # The first machine reports where Ingresses are served; several writers would contradict one another.
         status_addresses=() if record.role.has_joined else record.node_addresses(node),
         is_outside=True,
         node_name=node,

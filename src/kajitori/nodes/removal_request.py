@@ -1,7 +1,7 @@
 """Lets a joined machine stop when `kajitori node remove` on a server removes its node.
 
 The server asks for it by an annotation of the Node, because only the machine itself can end its containers. The machine
-answers by another value, forgets its identity, and stops. Without that it would register its node again.
+responds with another value, forgets its identity, and stops. Without that it would register its node again.
 """
 
 import asyncio

@@ -188,7 +188,7 @@ class Score(Plugin):
 
 
 def passes_now(plugin: Filter, pod: PodView, event: Event, cluster: Cluster) -> bool:
-    """`helped_by` for filters that look at the node alone: whether the filter accepts the node that changed."""
+    """`helped_by` for filters that depend on the node alone: whether the filter accepts the node that changed."""
     row = cluster.nodes.row(event.node)
     if row is None:
         return True

@@ -22,7 +22,8 @@ _VERSIONS = ("v1beta1", "v1alpha1")
 
 
 class About:
-    """`version` is the part's ("v1.36.2"); `flags` are as given, `--name=value`; `paths` are those that it serves."""
+    """`version` is the component's ("v1.36.2"); `flags` are as given, `--name=value`; `paths` are those that it
+    serves."""
 
     def __init__(self, clock: Clock, name: str, version: str, flags: Sequence[str], paths: Sequence[str]) -> None:
         self._clock = clock

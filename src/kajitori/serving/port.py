@@ -1,8 +1,9 @@
-"""The port on which a part serves health and metrics: /healthz, /livez, /readyz, /metrics, /metrics/slis, /statusz and
+"""The port on which a component serves health and metrics: /healthz, /livez, /readyz, /metrics, /metrics/slis, /statusz
+and
 /flagz.
 
-If the port is not available (another cluster on this machine may use it), the part continues without it: a warning is
-logged, and the port is tried again with back-off.
+If the port is not available (another cluster on this machine may use it), the component continues without it: a warning
+is logged, and the port is tried again with back-off.
 """
 
 import asyncio
@@ -29,7 +30,7 @@ log = logging.getLogger(__name__)
 Page = Callable[[Request], Awaitable[Response]]
 
 TIMEOUT_S = 30.0
-"""The limit for a whole request and its response, including the questions to the API server."""
+"""The limit for a whole request and its response, including the queries to the API server."""
 CONNECTIONS_MAX = 100
 """Open connections; further ones are closed at once."""
 

@@ -89,7 +89,7 @@ class Profiles:
 
 
 class _Sampler(threading.Thread):
-    """Looks a hundred times a second at each thread: where it is, and how much CPU time it has used since."""
+    """Samples each thread a hundred times per second: where it is, and how much CPU time it has used since."""
 
     def __init__(self) -> None:
         super().__init__(name="CPU profile", daemon=True)

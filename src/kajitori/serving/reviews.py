@@ -1,6 +1,6 @@
 """Asks the API server who a caller is and what they may do (TokenReview, SubjectAccessReview).
 
-Its responses are cached for a while, so that a scraper costs a question now and then, not two per scrape.
+Its responses are cached for a while, so that a scraper costs a query now and then, not two per scrape.
 """
 
 import json
@@ -108,7 +108,7 @@ def _caller(user: Object) -> Caller:
 
 
 class _Responses(Generic[T]):
-    """Cached answers, each with its own expiry. `get` returns the value in a tuple, as it may itself be None; None
+    """Cached responses, each with its own expiry. `get` returns the value in a tuple, as it may itself be None; None
     alone means that nothing is cached."""
 
     def __init__(self) -> None:

@@ -39,7 +39,7 @@ class Turn:
     missing: Missing
     now_s: float
     resizes: bool = True
-    """Whether the node has room for the resources in the spec."""
+    """Whether the node has capacity for the resources in the spec."""
     events: list[Event] = field(default_factory=list)
     deadlines_s: list[float] = field(default_factory=list)
 

@@ -39,7 +39,7 @@ class PodInputs(NamedTuple):
     behaviour: Behaviour = DEFAULT
     missing: Missing = NOTHING
     resize_rejection: tuple[str, str] | None = None
-    """The reason and the message, if the node has no room for the resources in the spec."""
+    """The reason and the message, if the node has no capacity for the resources in the spec."""
 
 
 class Next(NamedTuple):

@@ -1,4 +1,4 @@
-"""Whether a simulated node has room for a pod's resize. Pure."""
+"""Whether a simulated node has capacity for a pod's resize. Pure."""
 
 from collections.abc import Iterable
 

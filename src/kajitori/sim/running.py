@@ -36,7 +36,7 @@ from kajitori.sim.volumes import SimulatedVolumes
 
 BY_NODE = "node of simulated pods"
 _POLL = Backoff(initial_s=0.25, max_s=10.0)
-"""A pod that waits for a Secret, a ConfigMap or room on its node is retried, as a kubelet retries it."""
+"""A pod that waits for a Secret, a ConfigMap or capacity on its node is retried, as a kubelet retries it."""
 _KINDS = {references.SECRET: SECRET, references.CONFIG_MAP: CONFIG_MAP}
 
 

@@ -48,7 +48,7 @@ logger = logging.getLogger(__name__)
 # the first request has an effect.
 HISTORY_REVISIONS = 100_000
 SLACK_REVISIONS = 500
-# Every consistent read asks for the newest revision. Such a question waits so long for the one before it, to be shared.
+# Every consistent read asks for the newest revision. Such a query waits so long for the one before it, to be shared.
 SHARED_MAX_S = 0.05
 # A watch whose member went away is resumed at another one; after this many tries in a row it ends with Unavailable.
 WATCH_TRIES = 8

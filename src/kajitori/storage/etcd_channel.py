@@ -24,7 +24,7 @@ _OPTIONS = (
     NO_PROXY,
     ("grpc.max_receive_message_length", -1),
     ("grpc.max_send_message_length", -1),
-    # A silent watch shows no data for hours, and its member must be noticed when it stops answering.
+    # A silent watch shows no data for hours, and its member must be noticed when it stops responding.
     ("grpc.http2.max_pings_without_data", 0),
     # A member that comes back is found again soon; gRPC's own maximum is two minutes.
     ("grpc.initial_reconnect_backoff_ms", 100),

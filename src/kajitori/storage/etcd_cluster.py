@@ -34,7 +34,7 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class MemberStatus:
-    """`fault` is empty when the member answers and all is well."""
+    """`fault` is empty when the member responds and all is well."""
 
     fault: str
     size_bytes: int = 0
@@ -100,7 +100,7 @@ class EtcdCluster:
         return tuple(await asyncio.gather(*map(self.status, members)))
 
     async def defragment(self, member: Member) -> None:
-        """Give free space back to the file system; the member does not answer meanwhile. Raises AioRpcError."""
+        """Give free space back to the file system; the member does not respond meanwhile. Raises AioRpcError."""
         request, place = pb.DefragmentRequest(), member.client_addresses[0]
         await self._direct(place, "Maintenance/Defragment", request, pb.DefragmentResponse, DEFRAGMENT_LIMIT_S)
 

@@ -19,7 +19,8 @@ FOUND_MAX_S = 3.0
 
 
 async def find_member(members: Members, clock: Clock, lost: str) -> str:
-    """A member other than the lost one whose leader answers too; "" if nobody answers, or no leader stands in time."""
+    """A member other than the lost one whose leader responds too; "" if nobody responds, or no leader stands in
+    time."""
     until_s, timeout_s = clock.monotonic() + FOUND_MAX_S, FIRST_S
     while True:
         responses: dict[str, pb.StatusResponse] = {}
@@ -42,7 +43,7 @@ async def find_member(members: Members, clock: Clock, lost: str) -> str:
 
 
 def choose(responses: dict[str, pb.StatusResponse], count: int, lost: str) -> str:
-    """A member that follows a leader who has answered, and whom at least half of all `count` members follow."""
+    """A member that follows a leader who has responded, and whom at least half of all `count` members follow."""
     present = {status.header.member_id for status in responses.values()}
     leaders = [status.leader for status in responses.values()]
     usable = (

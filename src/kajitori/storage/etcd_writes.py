@@ -1,6 +1,6 @@
 """Applies each write exactly once, even if its response is lost with a failed member.
 
-A write that is not answered may have been carried out, or may be on its way for minutes, in the buffers of a frozen
+A write that is not acknowledged may have been carried out, or may be on its way for minutes, in the buffers of a frozen
 member. To know for certain, every transaction has two additions:
 
 - It asks for the state of the fence, a key `<prefix>.fence` that all servers share. Once the fence is written again, no

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from kajitori.storage.interface import FIRST, Event, Key, Revision, Unavailable
 
-# The ring's bounds; the oldest event makes room.
+# The ring's bounds; the oldest event is dropped when it is full.
 EVENTS_MAX = 2048
 BYTES_MAX = 8 << 20
 NOTES_MAX = 16_384

@@ -43,7 +43,7 @@ from kajitori.storage.sqlite_writer import Commit, Compact, Outcome, Request, St
 # Revisions that stay readable and watchable: five minutes of history at 160 writes per second, and enough for a paged
 # list while 3,000 a second come in. Older ones go after five minutes anyway (the API server asks for it).
 HISTORY_REVISIONS = 50_000
-# Requests that the writer has not answered yet; further callers wait their turn.
+# Requests that the writer has not completed yet; further callers wait their turn.
 PENDING_MAX = 4_096
 
 T = TypeVar("T")

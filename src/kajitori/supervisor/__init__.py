@@ -1,1 +1,1 @@
-"""The process that keeps the parts of a cluster running, and the reports of its progress."""
+"""The process that keeps the components of a cluster running, and the reports of its progress."""

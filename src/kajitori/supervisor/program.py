@@ -106,7 +106,7 @@ def _take_over(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor
 
 
 def _run(supervisor: Supervisor, locks: list[int], layout: Layout, options: argparse.Namespace) -> str:
-    """Run the cluster. Returns the reason why it did not start; empty when it ran until it was told to stop."""
+    """Run the cluster. Returns the reason why it did not start; empty when it ran until it was asked to stop."""
     try:
         asyncio.run(_supervise(supervisor, layout, detached=not (options.foreground or options.service)))
     finally:

@@ -48,7 +48,7 @@ class RenewalScheduler:
 
     async def run(self) -> None:
         """Renew when a certificate is due, when the clock was put back, when this machine has an address that the API
-        server's certificate must contain, and when told. The first time is a minute after the start."""
+        server's certificate must contain, and on request. The first time is a minute after the start."""
         renewed_s, due_s, named = self._clock.now(), 0.0, set(await self._find())
         while True:
             with suppress(TimeoutError):

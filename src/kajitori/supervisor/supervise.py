@@ -1,4 +1,4 @@
-"""Starts the processes of a cluster, restarts those that end, and ends them all when told.
+"""Starts the processes of a cluster, restarts those that end, and ends them all on request.
 
 A component reports that it is ready by writing a line to the descriptor named in KAJITORI_NOTIFY_FD.
 """

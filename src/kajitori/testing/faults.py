@@ -34,7 +34,7 @@ class Faults:
     """Fractions of requests or events, between 0 and 1, and maximum delays in seconds."""
 
     rejected: float = 0.02
-    """Requests that are answered with an error and not carried out."""
+    """Requests that get an error response and are not carried out."""
     conflicts: float = 0.01
     """Changes that are rejected as if another client had been faster."""
     lost_responses: float = 0.01

@@ -1,4 +1,4 @@
-"""A fake of the API server's `Objects` in memory, for tests of the server's parts and of code that uses it."""
+"""A fake of the API server's `Objects` in memory, for tests of the server's components and of code that uses it."""
 
 import copy
 import itertools

@@ -75,8 +75,8 @@ class SimulatedCluster:
         days: float = 0.0,
         duration_s: float = 0.0,
     ) -> None:
-        """Let this much time pass; `duration_s` is the earlier name of `seconds`. Raises the error of a started part
-        that has failed."""
+        """Let this much time pass; `duration_s` is the earlier name of `seconds`. Raises the error of a started
+        component that has failed."""
         await self.clock.advance(seconds + duration_s + 60.0 * (minutes + 60.0 * (hours + 24.0 * days)))
         for part in self._parts:
             if part.done():

@@ -22,7 +22,7 @@ Category = Literal[
 
 
 class WhyError(Exception):
-    """The question cannot be answered; the message names the object, the reason and the fix."""
+    """No explanation can be given; the message names the object, the reason and the fix."""
 
 
 @dataclass(frozen=True, slots=True)

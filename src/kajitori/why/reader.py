@@ -71,7 +71,7 @@ class Reader:
         return sorted(events, key=last_seen)[::-1]
 
     async def ask_scheduler(self, namespace: str, question: Object) -> Object:
-        """Raises StatusError, also if the scheduler could not evaluate the question."""
+        """Raises StatusError, also if the scheduler could not evaluate the query."""
         response = await self.post(EXPLANATION, namespace, question)
         if "error" in response:
             raise StatusError(response["error"])

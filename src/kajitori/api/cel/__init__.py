@@ -13,7 +13,7 @@ and `parser` (with `macros`) make a tree (`ast`); `checker` gives it types (`typ
 `environment`; `planner` and `loops` turn it into closures over a `frames.Frame`; `library` holds the functions. `costs`
 counts while it runs; `estimates` bounds its cost beforehand. Variables are plain JSON documents, or any Mapping for
 fields that are computed when needed. Objects that expressions construct (see `mutation`) become `values.StructValue`, a
-dict; `json_values.plain` turns any value into JSON. Authorization checks are answered between evaluations: see
+dict; `json_values.plain` turns any value into JSON. Authorization checks are resolved between evaluations: see
 `library.authorizer`.
 
 Bounds: the text has 100,000 characters and 250 levels at most; an evaluation ends when its cost exceeds its limit

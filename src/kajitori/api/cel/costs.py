@@ -36,7 +36,7 @@ def runtime_cost(node: Call) -> Cost | None:
 
 def is_unpriced(node: Call) -> bool:
     """Whether the call is `matches(text, pattern)`. Upstream charges 1 for it, unlike for `text.matches(pattern)`, and
-    existing definitions depend on that."""
+    existing CRDs depend on that."""
     return node.function == "matches" and node.target is None
 
 

@@ -32,7 +32,7 @@ class _Total:
 def rule_errors(schema: Object, path: str, unsound: Container[str] = ()) -> list[FieldError]:
     """Errors in the rules of one version's schema.
 
-    `schema` is the root of a version and structural; `path` is its place in the definition. `unsound` holds paths of
+    `schema` is the root of a version and structural; `path` is its place in the CRD. `unsound` holds paths of
     schemas whose rules are not checked, because the schema itself has errors there.
     """
     total = _Total(unsound=unsound)

@@ -213,7 +213,7 @@ class _Estimator:
         key = None if entries is None else entries.key
         value = None if entries is None else entries.value
         # If the range has no path, such as the result of a call, its elements are taken for the root. Upstream
-        # estimates so, and existing definitions depend on it.
+        # estimates so, and existing CRDs depend on it.
         keys = _Local((*path, "@indices" if is_list else "@keys"), key)
         values = _Local((*path, "@items" if is_list else "@values"), value)
         if node.variable2:

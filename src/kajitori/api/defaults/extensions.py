@@ -50,7 +50,7 @@ def _storage_versions(spec: Object) -> list[str]:
 
 
 def prepare_custom_resource_definition(definition: Object) -> None:
-    """Resets the status. A new definition has no accepted names yet; its controller fills the conditions and the
+    """Resets the status. A new CRD has no accepted names yet; its controller fills the conditions and the
     accepted names."""
     stored = _storage_versions(definition["spec"])
     definition["status"] = {
@@ -111,7 +111,7 @@ def _default_match(match: Object | None) -> None:
 
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
-"""Keeps a definition until all its objects are deleted."""
+"""Keeps a CRD until all its objects are deleted."""
 
 _PENDING = {
     "type": "Terminating",
@@ -122,7 +122,7 @@ _PENDING = {
 
 
 def begin_definition_deletion(definition: Object, now: str) -> None:
-    """Adds the finalizer and the Terminating condition. A definition waits for its objects whatever the propagation
+    """Adds the finalizer and the Terminating condition. A CRD waits for its objects whatever the propagation
     policy says."""
     metadata, status = definition["metadata"], definition.get("status") or {}
     metadata["finalizers"] = list(dict.fromkeys([*(metadata.get("finalizers") or ()), CLEANUP_FINALIZER]))

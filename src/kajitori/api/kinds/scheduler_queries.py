@@ -1,7 +1,7 @@
 """How `kajitori why` reaches the scheduler through an API server. The kinds are served, but not listed in discovery.
 
 A user creates an Explanation. The server checks the user's permissions and sends a Query to the scheduler, which
-watches queries and creates an Answer. The response is the response to the user's request.
+watches queries and creates an Answer. The server returns it as the response to the user's request.
 
 A Query's spec names the `user`, and `expires` when the server stops waiting (seconds since the epoch). An Answer's
 status is the explanation, or an `error`; with `retryAfterSeconds`, the scheduler had no time left for that user.

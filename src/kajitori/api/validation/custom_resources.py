@@ -427,7 +427,7 @@ def _stored_versions(spec: Object, status: Object) -> Errors:
 
 
 def validate_definition_update(new: Object, old: Object) -> list[FieldError]:
-    """Validates an update. Schemas that the definition already had do not have their rules compiled again, which is
+    """Validates an update. Schemas that the CRD already had do not have their rules compiled again, which is
     slow."""
     spec, status = new.get("spec") or {}, new.get("status") or {}
     versions = (old.get("spec") or {}).get("versions") or ()
@@ -442,7 +442,7 @@ def validate_definition_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_definition_status(new: Object, old: Object) -> list[FieldError]:
-    """Checks the accepted names only. The stored versions are checked at the next update of the definition."""
+    """Checks the accepted names only. The stored versions are checked at the next update of the CRD."""
     return first_errors(_accepted_names(new.get("status") or {}))
 
 

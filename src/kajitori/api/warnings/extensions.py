@@ -1,4 +1,4 @@
-"""Warnings about custom resources and their definitions, admission configuration, drivers, secrets and service
+"""Warnings about custom resources and CRDs, admission configuration, drivers, secrets and service
 accounts."""
 
 from collections.abc import Iterator

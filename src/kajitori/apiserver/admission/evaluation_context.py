@@ -19,7 +19,7 @@ from kajitori.kit.clock import Clock
 
 @dataclass(frozen=True, slots=True)
 class AdmissionDependencies:
-    """The parts of the server that webhooks and policies use. `versions` and `registry` have the same kinds."""
+    """The components of the server that webhooks and policies use. `versions` and `registry` have the same kinds."""
 
     objects: Objects
     authorizer: Authorizer
@@ -45,7 +45,7 @@ class EvaluationContext:
     namespace: Object | None
     around: AdmissionDependencies
     responses: dict[Any, Any]
-    """Authorization checks that were already answered."""
+    """Authorization checks that were already resolved."""
     params: Object | None = None
 
 

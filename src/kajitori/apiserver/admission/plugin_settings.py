@@ -44,7 +44,7 @@ class Tolerations:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImagePolicy:
     """The webhook for ImageReviews, how long responses are cached, and whether pods are admitted if it does not
-    answer."""
+    respond."""
 
     kubeconfig: Path
     allowed_s: float

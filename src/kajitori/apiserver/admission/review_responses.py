@@ -61,7 +61,7 @@ def _document(body: bytes) -> Object:
 
 
 def _yaml(body: bytes) -> Any:
-    # imported late, because hardly any webhook answers in YAML
+    # imported late, because hardly any webhook responds in YAML
     from kajitori.api.yaml_documents import YamlError, load_yaml
 
     try:

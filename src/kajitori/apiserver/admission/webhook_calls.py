@@ -47,7 +47,7 @@ class WebhookCallError(Exception):
 
 
 class Deadline:
-    """The time by which the request must be answered. `ends_s` is on the monotonic clock; 0 starts the timeout now."""
+    """The deadline of the request. `ends_s` is on the monotonic clock; 0 starts the timeout now."""
 
     def __init__(self, clock: Clock, timeout: str, ends_s: float = 0.0) -> None:
         self._clock = clock

@@ -38,7 +38,7 @@ class RemoteDocuments:
 
     @property
     def discovery(self) -> Object:
-        """An APIVersionDiscovery: without resources until the server has answered once."""
+        """An APIVersionDiscovery: without resources until the server has responded once."""
         known = self._discovery or {"version": self._version}
         return {**known, "freshness": "Stale" if self._stale else "Current"}
 

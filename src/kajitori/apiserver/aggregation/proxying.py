@@ -81,6 +81,6 @@ class Proxy:
 
 
 def _rejection(text: str, status: int = 503) -> Response:
-    """Answers in plain text, as upstream's proxy does."""
+    """Responds in plain text, as upstream's proxy does."""
     headers = (("X-Content-Type-Options", "nosniff"),)
     return Response(status, f"{text}\n".encode(), "text/plain; charset=utf-8", headers)

@@ -1,7 +1,7 @@
 """Automatic APIServices: one for each version that this server serves itself.
 
 Built-in versions are registered once, when the server starts (label `onstart`). Those of custom resources are created
-and deleted with their definitions (label `true`), and created again when somebody deletes them. An APIService without
+and deleted with their CRDs (label `true`), and created again when somebody deletes them. An APIService without
 the label belongs to a user and is never touched.
 """
 

@@ -24,7 +24,7 @@ CHECK_S = 30.0
 _FIRST_RETRY_S = 0.5
 _RESPONSE_S = 5.0
 _ATTEMPTS = 5
-"""Endpoints tried before a server counts as not answering: one of several replicas may be gone."""
+"""Endpoints tried before a server counts as unavailable: one of several replicas may be gone."""
 _FAILURES = (StatusError, ValueError, OSError, Disconnected, TimeoutError)
 
 GroupVersion = tuple[str, str]

@@ -131,7 +131,7 @@ class RequestTrail:
         self.annotations["authorization.k8s.io/reason"] = reason
 
     def started(self, status: int) -> None:
-        """The head of a long-running answer has been sent."""
+        """The head of a long-running response has been sent."""
         if not self._started:
             self._started = True
             self._put(Stage(STARTED, self._auditor.clock.now(), status))
@@ -144,7 +144,7 @@ class RequestTrail:
             self._put(Stage(PANIC, now_s, 500, message=f"APIServer panic'd: {type(error).__name__}"))
 
     def ended(self, response: Response, info: RequestInfo) -> Response:
-        """Returns the response with its Audit-ID. The trail of a streamed answer ends when the stream does."""
+        """Returns the response with its Audit-ID. The trail of a streamed response ends when the stream does."""
         if self._facts is None:  # authentication failed
             asked = attributes_of(_NOBODY, info, self._request.query)
             self._facts = self._gathered(asked, self._auditor.policy.decide(asked))

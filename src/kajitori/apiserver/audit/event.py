@@ -38,7 +38,7 @@ class EventData(NamedTuple):
 
 
 class Stage(NamedTuple):
-    """A stage of a request; `status` 0 means that it has not been answered."""
+    """A stage of a request; `status` 0 means that there is no response yet."""
 
     name: str
     at_s: float

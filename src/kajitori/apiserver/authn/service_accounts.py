@@ -40,7 +40,7 @@ _INVALIDATED = "service account token has been invalidated"
 
 
 class InvalidToken(Unauthorized):
-    """One of our own tokens that is invalid. A TokenReview gives the reason; the client only gets the general answer
+    """One of our own tokens that is invalid. A TokenReview gives the reason; the client only gets the general response
     for wrong credentials."""
 
     def __init__(self, why: str) -> None:

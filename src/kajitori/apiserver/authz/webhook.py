@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 Response = tuple[Verdict, str]
 AUTHORIZED_S, UNAUTHORIZED_S = 300.0, 30.0
 _REMEMBERED_CHARS_MAX = 10_000
-"""Answers to longer questions are not cached, because clients choose their length."""
+"""Responses to longer requests are not cached, because clients choose their length."""
 
 
 class Caller(Protocol):

@@ -3,7 +3,7 @@
 Each server keeps an identity lease, as upstream's do: it is renewed every ten seconds, and holds for an hour. Two
 annotations say where other machines and where pods reach the server. Servers that share a store publish each other
 behind the Service `kubernetes`: a server counts as gone when its lease has not changed for `GONE_S` by the clock of the
-one who looks, so that clocks may differ. All servers come to the same result, and write only what differs from it.
+observer, so that clocks may differ. All servers come to the same result, and write only what differs from it.
 """
 
 import asyncio

@@ -230,7 +230,7 @@ def _requester(spec: Object) -> User:
 
 
 def _is_settled(request: Object) -> bool:
-    """Whether nothing is left to do. Another server or a person may have done it since this one looked."""
+    """Whether nothing is left to do. Another server or a person may have done it since this one checked."""
     has_certificate = bool((request.get("status") or {}).get("certificate"))
     return has_certificate or condition_is(request, "Denied") or condition_is(request, "Failed")
 

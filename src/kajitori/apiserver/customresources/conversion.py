@@ -29,7 +29,7 @@ from kajitori.apiserver.customresources.conversion_review import (
 BATCH_OBJECTS = 256
 BATCH_BYTES = 1 << 20
 TIMEOUT_S = 30.0
-"""Upstream's timeout for conversion; a definition cannot set another."""
+"""Upstream's timeout for conversion; a CRD cannot set another."""
 
 # How error messages name the returned object: when it was the only one, and when there were several.
 _PLACES = {
@@ -43,7 +43,7 @@ Call = Callable[[Object, bytes, float], Awaitable[bytes]]
 
 
 class WebhookConversion:
-    """The conversion of one definition. A changed definition gets a new one, with nothing cached."""
+    """The conversion of one CRD. A changed CRD gets a new one, with nothing cached."""
 
     def __init__(
         self,

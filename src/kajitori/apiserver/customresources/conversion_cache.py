@@ -1,6 +1,6 @@
 """Caches stored documents as converted to a version, so that every list and all watchers of a change share the work.
 
-All custom kinds share one cache, so that its size does not grow with the number of definitions.
+All custom kinds share one cache, so that its size does not grow with the number of CRDs.
 """
 
 from collections import OrderedDict
@@ -49,7 +49,7 @@ class Memory(Generic[K]):
 
 
 Shown = Memory[tuple[object, str, bytes]]
-"""The key is the converter, the version and the stored document. Every change of a definition makes a new converter,
+"""The key is the converter, the version and the stored document. Every change of a CRD makes a new converter,
 which begins without entries; those of the old one age out."""
 
 

@@ -1,7 +1,7 @@
 """The status of a CustomResourceDefinition: which of its names are accepted, and whether it is established. Pure.
 
 Source: the naming, establishing and API approval controllers of apiextensions-apiserver (v1.36): a name that another
-definition of the group uses is not accepted. The definition keeps its earlier name, and is still served.
+CRD of the group uses is not accepted. The CRD keeps its earlier name, and is still served.
 """
 
 from collections.abc import Iterable
@@ -27,7 +27,7 @@ _ESTABLISHED = {
 
 
 def status_of(definition: Object, all_definitions: Iterable[Object], now: str) -> Object:
-    """The status that the definition should have. `all_definitions` may include this one as stored."""
+    """The status that the CRD should have. `all_definitions` may include this one as stored."""
     before = definition.get("status") or {}
     conditions = [dict(condition) for condition in before.get("conditions") or ()]
     accepted, names = _accept(definition, all_definitions)
@@ -66,7 +66,7 @@ def _accept(definition: Object, all_definitions: Iterable[Object]) -> tuple[Obje
 
 
 def _taken(group: str, definitions: Iterable[Object]) -> tuple[set[str], set[str]]:
-    """Names of resources and of kinds that definitions of the group have accepted."""
+    """Names of resources and of kinds that CRDs of the group have accepted."""
     resources: set[str] = set()
     kinds: set[str] = set()
     for definition in definitions:

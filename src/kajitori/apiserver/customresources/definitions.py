@@ -41,9 +41,9 @@ rules."""
 
 
 class CustomResourceDefinitions(RestHooks):
-    """Accepts names before the write, so that a definition is established with its creation.
+    """Accepts names before the write, so that a CRD is established with its creation.
 
-    The registry follows the stored definitions, also those that other servers wrote; so a restart restores every kind.
+    The registry follows the stored CRDs, also those that other servers wrote; so a restart restores every kind.
     """
 
     def __init__(
@@ -58,7 +58,7 @@ class CustomResourceDefinitions(RestHooks):
         has_barrier: bool = False,
     ) -> None:
         """`call` sends requests to conversion webhooks. The kinds of `fallbacks` are served whenever no CRD of the same
-        name is established; these definitions are not stored. With `has_barrier`, every request waits for the watch of
+        name is established; these CRDs are not stored. With `has_barrier`, every request waits for the watch of
         earlier writes, so only the watch changes the registry."""
         self._has_barrier = has_barrier
         self._objects = objects
@@ -100,11 +100,11 @@ class CustomResourceDefinitions(RestHooks):
         self.after_create(new)
 
     async def include(self, wanted: Iterable[Object]) -> None:
-        """Installs definitions that come with the cluster."""
+        """Installs CRDs that come with the cluster."""
         await install(self._objects, wanted, self._work.set)
 
     async def run(self) -> None:
-        """Deletes the instances of definitions that are being deleted, and accepts names that have become free."""
+        """Deletes the instances of CRDs that are being deleted, and accepts names that have become free."""
         while True:
             await self._work.wait()
             self._work.clear()
@@ -175,7 +175,7 @@ class CustomResourceDefinitions(RestHooks):
 
     def _withdraw(self, name: str, *, ends: bool = True) -> None:
         """Stops serving the kinds. With `ends`, their watches end, so that clients list again and see the new
-        definition."""
+        CRD."""
         served = self._served.pop(name, None)
         if served is None:
             return
@@ -201,7 +201,7 @@ class CustomResourceDefinitions(RestHooks):
         return served[1].stored if served is not None else self._kinds(definition).stored
 
     async def _clean_up(self, name: str) -> None:
-        """Deletes the instances. When none is left, removes the definition's finalizer; until then, finalizers of
+        """Deletes the instances. When none is left, removes the CRD's finalizer; until then, finalizers of
         instances are waited for."""
         definition = self._objects.cached(CRD, name)
         if definition is None:

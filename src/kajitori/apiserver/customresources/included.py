@@ -56,7 +56,7 @@ async def _install(objects: Objects, definition: Object) -> bool:
 
 
 def is_untouched(found: Object) -> bool:
-    """Whether a stored definition is still what was written here."""
+    """Whether a stored CRD is still what was written here."""
     return annotations_of(found).get(WRITTEN_AS) == _digest(found["spec"])
 
 

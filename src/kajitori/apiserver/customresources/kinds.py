@@ -44,14 +44,14 @@ _COLUMN_WEIGHS = 32
 
 @dataclass(frozen=True, slots=True)
 class Kinds:
-    """The kinds of a definition: the stored version, which may be unserved, and all served versions."""
+    """The kinds of a CRD: the stored version, which may be unserved, and all served versions."""
 
     stored: Resource
     served: tuple[Resource, ...]
 
 
 def kinds_of(definition: Object, conversion: Conversion | None = None, memory: Shown | None = None) -> Kinds:
-    """Expects a valid definition. `conversion` is its webhook, if it has one; without it, conversion changes only
+    """Expects a valid CRD. `conversion` is its webhook, if it has one; without it, conversion changes only
     apiVersion.
 
     `memory` is the cache that all kinds of a server share; None makes one for these kinds.
@@ -101,7 +101,7 @@ def _resource(
         namespaced=spec.get("scope") == "Namespaced",
         short_names=tuple(names.get("shortNames") or ()),
         categories=tuple(names.get("categories") or ()),
-        # No objects can be created while the definition is being deleted.
+        # No objects can be created while the CRD is being deleted.
         verbs=tuple(verb for verb in ALL_VERBS if verb != "create") if leaving else ALL_VERBS,
         subresources=tuple(_subresources(parts, validation)),
         columns=_Columns(version.get("additionalPrinterColumns") or [_AGE]),
@@ -132,7 +132,7 @@ def _resource(
 
 
 def _names(definition: Object) -> Object:
-    """The accepted names: those in the spec may belong to another definition."""
+    """The accepted names: those in the spec may belong to another CRD."""
     accepted: Object = (definition.get("status") or {}).get("acceptedNames") or {}
     return accepted if accepted.get("kind") else definition["spec"]["names"]
 
@@ -217,7 +217,7 @@ def _selectable(versions: list[Object]) -> dict[str, Callable[[Object], str]]:
 
 
 class _Columns(Sequence[Column]):
-    """Built on first use: a definition may have thousands. The columns end before the first whose path is invalid."""
+    """Built on first use: a CRD may have thousands. The columns end before the first whose path is invalid."""
 
     def __init__(self, definitions: list[Object]) -> None:
         self._definitions = definitions
@@ -242,7 +242,7 @@ _PLAIN_PATH = re.compile(r"(?:\.[\w-]+)+")
 
 
 def _readable(definition: Object) -> bool:
-    """Whether the column's path is valid. Plain paths are recognized without compiling them: a definition may have
+    """Whether the column's path is valid. Plain paths are recognized without compiling them: a CRD may have
     thousands of columns that are never printed."""
     path = definition["jsonPath"]
     if _PLAIN_PATH.fullmatch(path):

@@ -40,7 +40,7 @@ _UNCHECKED = (
 
 
 class CustomValidation:
-    """Validates objects of one version of a definition, for as long as that version is served."""
+    """Validates objects of one version of a CRD, for as long as that version is served."""
 
     def __init__(self, schema: Object, scale: ScalePaths | None = None) -> None:
         self._schema = schema

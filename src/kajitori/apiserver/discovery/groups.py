@@ -226,7 +226,7 @@ def _same(before: Mapping[tuple[str, str], Object], now: Mapping[tuple[str, str]
 
 
 def _ordered(resource: Resource, verbs: Iterable[str]) -> list[str]:
-    """Verbs in alphabetical order. Custom resources list `create` after `patch`, and lack it while their definition is
+    """Verbs in alphabetical order. Custom resources list `create` after `patch`, and lack it while their CRD is
     being deleted."""
     creates = resource.schema is not None
     return sorted(verbs, key=lambda verb: "patch-" if creates and verb == "create" else verb)

@@ -33,7 +33,7 @@ _TIMES_MAX = 4096
 
 
 class OpenApi:
-    """Answers requests with the registry's documents."""
+    """Responds to requests with the registry's documents."""
 
     def __init__(self, registry: Registry, version: str, clock: Clock) -> None:
         self._documents = Documents(registry, version)

@@ -15,7 +15,7 @@ Observe = Callable[[str, float, str], None]
 
 
 class PluginFailed(Exception):
-    """The plugin did not respond, or rejected; the message says which."""
+    """The plugin did not respond, or rejected the request; the message says which."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """Asks another server for a decision: posts a review to the server of a kubeconfig, and caches the response for a
 while.
 
-Callers that ask the same question at the same time share one request. The cache is bounded; the oldest answer is
+Callers that make the same query at the same time share one request. The cache is bounded; the oldest response is
 dropped.
 """
 
@@ -29,7 +29,7 @@ _AGAIN = frozenset((429, 500, 502, 503, 504))
 
 
 class RemoteError(Exception):
-    """The other server gave no usable answer; the message says why."""
+    """The other server gave no usable response; the message says why."""
 
 
 class ReviewCaller:
@@ -75,7 +75,7 @@ def _document(body: bytes) -> Object:
 
 
 class Responses(Generic[T]):
-    """Caches the response to each question for as long as it is valid."""
+    """Caches the response to each query for as long as it is valid."""
 
     def __init__(self, clock: Clock, kept_max: int = RESPONSES_MAX) -> None:
         self._clock = clock

@@ -38,7 +38,7 @@ WAIT_S_MAX = 15.0
 DIVIDE_EVERY_S = 1.0
 """Seats are divided again at most this often, and only while requests lack them."""
 POLL_S = 0.002
-"""While requests wait, a worker looks this often for seats that other workers have returned."""
+"""While requests wait, a worker checks this often for seats that other workers have returned."""
 OBJECTS_A_SEAT, LIST_WIDTH_MAX = 100, 10
 _HALF_LIFE_S = 300.0
 _REMEMBERED_MAX = 4096
@@ -209,7 +209,7 @@ class FlowControl:
         if waited is not None and waited.queue >= 0:
             level.queues.finished(waited, self._clock.monotonic() - waited.started_s)
         if width > 1 and self._next_turn is not None:
-            # A LIST is answered without a pause, so its seats are returned in the loop's next turn. Otherwise all LISTs
+            # A LIST is served without a pause, so its seats are returned in the loop's next turn. Otherwise all LISTs
             # that have arrived would be served before anything else.
             self._next_turn(lambda: self._release(level, width))
             return

@@ -1,7 +1,7 @@
 """Spreads a burst of writes over several turns of the event loop (decision 16).
 
-A turn's writes are committed and answered together. If hundreds began in one turn, the server, the datastore and the
-clients would each wait while one of the others works on all of them.
+A turn's writes are committed and acknowledged together. If hundreds began in one turn, the server, the datastore and
+the clients would each wait while one of the others works on all of them.
 """
 
 import asyncio

@@ -24,11 +24,11 @@ from kajitori.kit.clock import Clock, Timer
 log = logging.getLogger(__name__)
 
 Application = Callable[[Request], Coroutine[Any, Any, Response]]
-"""Answers every request; raises only when the connection should be dropped."""
+"""Responds to every request; raises only when the connection should be dropped."""
 
 
 class Connections(RequestRules, Protocol):
-    """The parts of the server that a connection uses."""
+    """The components of the server that a connection uses."""
 
     application: Application
     clock: Clock
@@ -202,7 +202,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             self._out.write(encoding.CONTINUE)
 
     def _reject(self, status: int, message: str, reason: str = "BadRequest") -> None:
-        """Answers a request that cannot be served as HTTP, after those that are being served, and closes the
+        """Responds to a request that cannot be served as HTTP, after those that are being served, and closes the
         connection."""
         if self._rejected:
             return
@@ -396,7 +396,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             self._throttle()
 
     def _upgrade_declined(self) -> None:
-        """Continues with HTTP: the upgrade was answered like any other request."""
+        """Continues with HTTP: the upgrade was handled like any other request."""
         if self.lost:
             return
         self._upgrading = False

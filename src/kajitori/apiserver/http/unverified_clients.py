@@ -1,7 +1,7 @@
 """Accepts clients whose certificate cannot be verified. They have no verified chain, and authentication trusts only
 that.
 
-Upstream asks for a certificate, accepts any, and responds 401 if it proves nothing. OpenSSL has a hook for that
+Upstream asks for a certificate, accepts any, and responds with 401 if it proves nothing. OpenSSL has a hook for that
 (SSL_CTX_set_cert_verify_callback); Python's ssl has no name for it, so it is called through ctypes. The hook cannot add
 trust: it runs OpenSSL's own verification, and drops the chain if that fails. If the hook cannot be set, such a
 certificate ends the handshake.

@@ -1,4 +1,4 @@
-"""Answers queries of the journal: changes with their states, and a namespace at a past revision."""
+"""Serves queries of the journal: changes with their states, and a namespace at a past revision."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence

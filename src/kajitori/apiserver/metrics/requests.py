@@ -1,4 +1,4 @@
-"""/metrics: requests, counted as upstream does, and the metrics that other parts of the server register.
+"""/metrics: requests, counted as upstream does, and the metrics that other components of the server register.
 
 Every request is counted, so that costs only a look-up and a few additions; names, labels and text are made when the
 metrics are collected.
@@ -115,12 +115,12 @@ class ServerMetrics(Metrics):
             self._aborted.add(*labels, _scope(info))
 
     def observe_authentication(self, duration_s: float) -> None:
-        """Records the duration of an authentication that was not answered from memory."""
+        """Records the duration of an authentication that was not served from memory."""
         self._who_s[bisect_left(ACCESS_BUCKETS_S, duration_s)] += 1
         self._who_sum_s += duration_s
 
     def asked_whether(self, duration_s: float) -> None:
-        """Records the duration of an authorization that was not answered from memory."""
+        """Records the duration of an authorization that was not served from memory."""
         self._whether_s[bisect_left(ACCESS_BUCKETS_S, duration_s)] += 1
         self._whether_sum_s += duration_s
 
@@ -129,7 +129,7 @@ class ServerMetrics(Metrics):
         self._rejected[verdict] = self._rejected.get(verdict, 0) + 1
 
     def _attempts(self) -> list[tuple[Labels, float]]:
-        """Only failed authentication responds 401, so those responses are the failures."""
+        """Only failed authentication results in 401, so those responses are the failures."""
         codes = [series.codes for series in self._by_labels.values()]
         failed = sum(found.get(401, 0) for found in codes)
         return [

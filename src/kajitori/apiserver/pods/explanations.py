@@ -1,4 +1,4 @@
-"""Serves `kajitori why`: checks what the user may read, and passes the question to the scheduler."""
+"""Serves `kajitori why`: checks what the user may read, and passes the query to the scheduler."""
 
 from collections.abc import Mapping
 

@@ -77,12 +77,12 @@ class Verdict(Enum):
 
 class Authorizer(Protocol):
     def authorize(self, attributes: Attributes) -> tuple[Verdict, str]:
-        """The verdict and its reason. Answers from memory: no I/O."""
+        """The verdict and its reason. Decides from memory: no I/O."""
 
 
 @runtime_checkable
 class AskingAuthorizer(Authorizer, Protocol):
-    """One whose `authorize` may answer Verdict.ASK."""
+    """One whose `authorize` may return Verdict.ASK."""
 
     async def ask(self, attributes: Attributes) -> tuple[Verdict, str]:
         """The verdict and its reason, never ASK; may ask another server."""
@@ -158,7 +158,7 @@ Watcher = Callable[[str, Object], None]
 
 
 class Objects(Protocol):
-    """Decoded objects for the server's own parts, past authentication, authorization and admission.
+    """Decoded objects for the server's own components, past authentication, authorization and admission.
 
     Objects handed out by `cached` and to watchers are shared: read them, never change them. The journal attributes a
     write to the server itself, unless it has the `origin` of a user's request.

@@ -135,7 +135,7 @@ def _nothing_of(offered: str) -> str:
 
 
 def _check_offered(header: str) -> None:
-    """Media types are compared as they stand, `*/*` alone matching all, before forms and qualities are looked at."""
+    """Media types are compared as they stand, `*/*` alone matching all, before forms and qualities are considered."""
     media = [alternative.partition(";")[0].strip() for alternative in header.split(",")]
     if not any(name in _MEDIA or "*/*" in name for name in media):
         raise _NotOffered(_nothing_of(_OFFERED), {})

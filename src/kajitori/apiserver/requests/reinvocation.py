@@ -37,7 +37,7 @@ class ReinvocationState:
 
 @dataclass(slots=True)
 class ReinvocationContext:
-    """`again` asks for the second round; `ends_s` is when the request has to be answered, on the monotonic clock.
+    """`again` asks for the second round; `ends_s` is the deadline of the request, on the monotonic clock.
     `mutators` names the webhooks and policies that changed the object."""
 
     again: bool = False

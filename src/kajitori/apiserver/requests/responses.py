@@ -47,7 +47,7 @@ clients bound what they read)."""
 
 def with_warnings(response: Response, warnings: list[str]) -> Response:
     """With Warning headers (RFC 9111's 299), each text once, those with control characters left out. A copy, because
-    some answers are shared by all requests."""
+    some responses are shared by all requests."""
     texts = [text for text in dict.fromkeys(warnings) if text and not _CONTROL.search(text)]
     if sum(map(len, texts)) > _WARNINGS_LENGTH_MAX:
         texts = list(_cut(texts))

@@ -15,7 +15,7 @@ class Trail(Protocol):
 
     @property
     def shows_bodies(self) -> bool:
-        """Whether more of a body will be looked at than its metadata."""
+        """Whether more of a body will be inspected than its metadata."""
 
     def received(self, user: User, info: RequestInfo) -> bool:
         """Whether the request is logged; if not, the trail ends here."""

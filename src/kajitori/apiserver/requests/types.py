@@ -122,7 +122,7 @@ class RequestContext:
         )
 
     async def take_connection(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """The raw connection, bytes already read included. The caller writes the 101 answer (or any other) itself,
+        """The raw connection, bytes already read included. The caller writes the 101 response (or any other) itself,
         closes the writer when done, and returns `CONNECTION_TAKEN`."""
         if self.request.connection is None:
             raise RuntimeError("an in-process request has no connection to upgrade")

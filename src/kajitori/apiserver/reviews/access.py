@@ -21,7 +21,7 @@ _NO_KIND = ""
 
 
 class AccessReviews:
-    """Answers the four kinds of review. RBAC for these kinds decides who may ask about others."""
+    """Serves the four kinds of review. RBAC for these kinds decides who may ask about others."""
 
     def __init__(
         self,
@@ -98,7 +98,7 @@ def _subject(spec: Object) -> User:
 
 def _attributes(spec: Object, user: User) -> tuple[Attributes, list[str]]:
     """The attributes to check, and which of their selectors were ignored because they could not be parsed. Ignoring a
-    selector only widens the question."""
+    selector only widens the query."""
     path = spec.get("nonResourceAttributes")
     if path is not None:
         return Attributes(user, path.get("verb", ""), path=path.get("path", "")), []

@@ -24,9 +24,9 @@ _PIECE_BYTES = 64 << 10
 
 
 async def translate(context: RequestContext, address: Address, target: str, protocol: str, wire: Wire) -> Response:
-    """Asks the kubelet for SPDY. If it agrees, answers the client with `protocol` and carries data until either side
-    ends. If the kubelet declines or cannot be reached, a remote command reports that as its result; other requests get
-    an HTTP answer."""
+    """Asks the kubelet for SPDY. If it agrees, responds to the client with `protocol` and carries data until either
+    side ends. If the kubelet declines or cannot be reached, a remote command reports that as its result; other requests
+    get an HTTP response."""
     try:
         agreed = handshake(context.headers, protocol)
     except WebSocketError as error:

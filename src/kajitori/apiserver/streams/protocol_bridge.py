@@ -54,7 +54,7 @@ class RemoteCommand:
         self._writable = {channel for channel in (_STDIN, _RESIZE) if channel in self._streams}
         self._end_known = False
         """Whether the error stream has reported the command's result; runtimes reset their streams after that."""
-        # The first message is empty. It tells the client that its command has begun.
+        # The first message is empty. It notifies the client that its command has begun.
         self.to_client += self._socket.message(bytes((min(self._running),)))
 
     def from_client(self, data: bytes) -> None:

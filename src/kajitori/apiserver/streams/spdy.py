@@ -138,7 +138,7 @@ class SpdySession:
         if kind == _GOAWAY:
             self.gone = True
         elif kind == _PING:
-            if body[3:4] and body[3] & 1 != self._OWN_PARITY:  # the others answer our own pings, and we send none
+            if body[3:4] and body[3] & 1 != self._OWN_PARITY:  # the others respond to our own pings, and we send none
                 self.replies += _control(_PING, body)
         elif kind in (_SYN_REPLY, _RST_STREAM, _HEADERS):
             if len(body) < 4:

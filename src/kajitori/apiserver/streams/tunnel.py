@@ -82,7 +82,7 @@ async def pass_through(
 
 
 def not_dialled(address: Address, error: BaseException) -> StatusError:
-    """The error for a failed connection. Upstream responds 500 without a reason."""
+    """The error for a failed connection. Upstream responds with 500 without a reason."""
     return StatusError(f"error dialing backend: {dial_words(address, error)}")
 
 

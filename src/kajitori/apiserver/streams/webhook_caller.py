@@ -2,7 +2,7 @@
 
 | bounded | how | when it is full |
 |---|---|---|
-| answer | `RESPONSE_BYTES_MAX` | the call fails |
+| response | `RESPONSE_BYTES_MAX` | the call fails |
 | connections kept for later | `IDLE_MAX` | the one that was idle for longest is closed |
 """
 

@@ -1,4 +1,4 @@
-"""Sends a streamed answer as WebSocket messages, so that a browser can follow a log or a watch.
+"""Sends a streamed response as WebSocket messages, so that a browser can follow a log or a watch.
 
 The subprotocols are upstream's: `binary.k8s.io` (and none) sends bytes, `base64.binary.k8s.io` base64 text. A log
 begins with an empty message, so that the client knows that it is connected. A watch sends a message for each event, as
@@ -192,7 +192,7 @@ async def _send(writer: asyncio.StreamWriter, pieces: AsyncIterator[bytes], fram
 
 
 async def _listen(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Reads from the client only to answer pings and to notice its closing frame; messages are ignored."""
+    """Reads from the client only to respond to pings and to notice its closing frame; messages are ignored."""
     socket = WebSocket()
     with contextlib.suppress(OSError, RuntimeError):
         while not socket.closed and (data := await reader.read(_PIECE_BYTES)):

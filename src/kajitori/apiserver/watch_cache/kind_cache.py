@@ -314,8 +314,8 @@ class KindCache:
                     yield by_selection
 
     def subscribe(self, subscriber: Subscriber) -> Callable[[], None]:
-        """For parts of this process: calls `subscriber` with ADDED for all existing objects, then with every change.
-        The decoded objects are shared."""
+        """For components of this process: calls `subscriber` with ADDED for all existing objects, then with every
+        change. The decoded objects are shared."""
         for entry in list(self.range()):
             subscriber(ADDED, entry.copy())
         self._subscribers.append(subscriber)

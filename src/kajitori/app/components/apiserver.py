@@ -140,7 +140,7 @@ def _tls(settings: TlsSettings) -> ServingTls:
 
 
 def _joining(record: ClusterRecord, ca: bytes) -> JoiningFacts | None:
-    """Facts for machines that join. Without nodes this server answers only its own machine."""
+    """Facts for machines that join. Without nodes this server is reachable only from its own machine."""
     if not record.nodes:
         return None
     network = cluster_network(record)

@@ -35,7 +35,7 @@ _WORKERS = {
 
 
 def in_force(settings: ControllersSettings, workers: Mapping[str, int]) -> Object:
-    """`workers` are the numbers of objects that the loops work on at a time, by the loops' names."""
+    """`workers` are the numbers of objects that the controllers work on at a time, by the controllers' names."""
     lease = settings.lease
     found: Object = {
         "kind": "KubeControllerManagerConfiguration",

@@ -1,4 +1,4 @@
-"""Runs the parts of a node's network independently: if one fails, it is restarted while the others continue."""
+"""Runs the components of a node's network independently: if one fails, it is restarted while the others continue."""
 
 import asyncio
 import logging

@@ -102,7 +102,7 @@ async def run_node(options: ComponentOptions, stopping: asyncio.Event) -> None:
 
 
 class _Node:
-    """Creates the parts of one node, each with its own identity."""
+    """Creates the components of one node, each with its own identity."""
 
     def __init__(self, options: ComponentOptions, layout: Layout, record: ClusterRecord, clock: Clock) -> None:
         self._name = options.node

@@ -1,4 +1,4 @@
-"""Runs one part of the cluster in this process, until SIGTERM."""
+"""Runs one component of the cluster in this process, until SIGTERM."""
 
 import asyncio
 import logging

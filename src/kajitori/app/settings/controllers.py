@@ -25,7 +25,7 @@ log = logging.getLogger("kajitori.app")
 class ControllersSettings:
     choice: Choice
     loops: Settings
-    """The loops' settings, without those that only the cluster's record contains."""
+    """The controllers' settings, without those that only the cluster's record contains."""
     port: PortSettings
     lease: LeaseSettings
     pod_groups: bool

@@ -1,4 +1,4 @@
-"""Those options of the controllers that concern the API server too, because it runs some of these loops."""
+"""Those options of the controllers that concern the API server too, because it runs some of these controllers."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -20,7 +20,7 @@ _YEAR_S = 365 * 86400.0
 @dataclass(frozen=True, slots=True)
 class ServerLoops:
     others_do: frozenset[str]
-    """Loops of the API server, by its own names, that it must not run."""
+    """Controllers of the API server, by its own names, that it must not run."""
     signing_s: int
     """The longest lifetime of a certificate that it signs, in seconds."""
     cas: Mapping[str, tuple[Path, Path]] | None = None

@@ -3,8 +3,8 @@
 `kajitori envtest` writes a directory with both for KUBEBUILDER_ASSETS, so that the suite of an operator in Go runs
 unchanged. As with upstream's programs there is an API server and nothing else: no controllers, no nodes.
 
-The stand-in for etcd keeps no objects. It tells the API server its data directory, where the API server keeps a SQLite
-store, so that an API server that is started again with the same etcd finds everything.
+The stand-in for etcd keeps no objects. It passes its data directory to the API server, where the API server keeps a
+SQLite store, so that an API server that is started again with the same etcd finds everything.
 """
 
 import hashlib

@@ -3,7 +3,7 @@
 It imports everything and runs one cluster up to the moment when it is ready. Every further cluster is a fork of this
 process that begins with that one's objects, so that it is ready after some 50 ms and shares the memory of the program.
 
-Requests are lines on standard input, answers are lines on standard output, both in JSON:
+Requests are lines on standard input, responses are lines on standard output, both in JSON:
 
     {"id": 1, "nodes": 2, "apiserver": []}  ->  {"id": 1, "pid": 4711, "port": 40123, "kubeconfig": "..."}
                                                 {"id": 1, "error": "..."}

@@ -86,8 +86,8 @@ async def lead(
 async def keep_leading(
     options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, metrics: Metrics
 ) -> None:
-    """The same for one of several parts of a process. When it loses its lease it does not end the process: it waits,
-    and calls `act` again when it leads again.
+    """The same for one of several components of a process. When it loses its lease it does not end the process: it
+    waits, and calls `act` again when it leads again.
     """
     while True:
         try:

@@ -66,7 +66,7 @@ def claims(record: ClusterRecord, *, ingress: bool = True) -> list[Claim]:
 
 
 def reject_taken_ports(wanted: Iterable[Claim]) -> None:
-    """Raises CommandError for the first port in use, by another program or by another part of this cluster."""
+    """Raises CommandError for the first port in use, by another program or by another component of this cluster."""
     seen: dict[tuple[socket.SocketKind, int], str] = {}
     for claim in wanted:
         if (other := seen.get((claim.kind, claim.port), claim.whose)) != claim.whose:

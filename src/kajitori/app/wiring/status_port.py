@@ -52,7 +52,7 @@ class Status:
     client: HttpClient
     """The client with the component's identity, which also checks who may read the pages."""
     name: str
-    """Upstream's name of the same part."""
+    """Upstream's name of the same component."""
     flags: tuple[str, ...] = ()
     """The options as given: `--name=value`."""
     health: Health = field(default_factory=Health)

@@ -14,7 +14,7 @@ from kajitori.controllers.cronjob.schedule import next_after
 SCHEDULED_ANNOTATION = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 # Upstream's limit on counting: a clock that jumped by years must not be replayed minute by minute.
 MISSED_MAX = 100
-# Added to timers, because it is better to look a moment late than a moment early.
+# Added to timers, because it is better to reconcile a moment late than a moment early.
 SLACK_S = 0.1
 NEVER = "time difference between two schedules is less than 1 second"
 

@@ -62,7 +62,7 @@ def plan(
         ports = _in_order(wanted.ports)
         mine = [s for s in free if s["addressType"] == wanted.address_type and _in_order(s.get("ports")) == ports]
         if not wanted.endpoints:
-            # An empty slice tells a Service without endpoints from one that is not known yet.
+            # An empty slice distinguishes a Service without endpoints from one that is not known yet.
             mine = mine or [s for s in free if s["addressType"] == wanted.address_type]
             mine = mine[:1]
         free = [s for s in free if s not in mine]

@@ -148,7 +148,7 @@ class GarbageCollector(Loop[Uid]):
             return True
         resource = self.kinds.by_kind(owner.api_version, owner.kind)
         if resource is None:
-            # The kind's group may be unavailable, or its definition deleted: that is no reason to delete dependents.
+            # The kind's group may be unavailable, or its CRD deleted: that is no reason to delete dependents.
             raise NotFound(
                 f"no kind {owner.kind} in {owner.api_version} is served: cannot determine whether the owner exists"
             )

@@ -38,7 +38,7 @@ OWNERS_MAX = 10_000
 
 
 def disruption(reason: str, message: str, now_s: float) -> Object:
-    """The condition that tells a Job why its pod was deleted (KEP-3329)."""
+    """The condition that reports to a Job why its pod was deleted (KEP-3329)."""
     return {
         "type": "DisruptionTarget",
         "status": "True",

@@ -25,8 +25,8 @@ from kajitori.controllers.volumes.protection import BY_CLAIM, claim_values, clai
 
 PROVISIONER_ANNOTATIONS = ("volume.beta.kubernetes.io/storage-provisioner", "volume.kubernetes.io/storage-provisioner")
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
-# The keys of this loop: a claim has its own key, a class one in a namespace that no claim can have. A single look at a
-# class handles all its volumes that have appeared since.
+# The keys of this controller: a claim has its own key, a class one in a namespace that no claim can have. A single
+# reconciliation of a class handles all its volumes that have appeared since.
 CLASSES = "//classes"
 UNSCHEDULED_S = 15.0
 REMINDED_S = 1800.0
@@ -45,7 +45,7 @@ def _volume_named(claim: Object) -> list[str]:
 
 
 class ClaimBinder(Controller):
-    """This loop has one worker: two claims that look for a volume at the same time would only conflict."""
+    """This controller has one worker: two claims that look for a volume at the same time would only conflict."""
 
     name = "persistentvolume-controller"
     workers = 1

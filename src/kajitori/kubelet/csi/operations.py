@@ -1,6 +1,6 @@
 """Stages and publishes one volume, and undoes that, in an order that survives failures and restarts.
 
-A call without a final answer leaves its path *uncertain*: recorded in the checkpoint, but not confirmed. An uncertain
+A call without a final response leaves its path *uncertain*: recorded in the checkpoint, but not confirmed. An uncertain
 path is set up again before a pod uses it, and released through the driver before it is forgotten.
 """
 

@@ -38,7 +38,7 @@ NODE_FILES = (Path("/var/lib/kubelet/config.json"),)
 """Files where upstream's agent keeps credentials for all pods."""
 
 _SEEN_S, _LOOK_S = 10.0, 0.05
-"""The runtime sees a copied image a moment later: the longest wait for that, and the pause between two looks."""
+"""The runtime sees a copied image a moment later: the longest wait for that, and the pause between two checks."""
 
 _RUNTIME_REASONS = {
     "RegistryUnavailable": "registry is unavailable",

@@ -143,7 +143,7 @@ class PressureWatch:
         return sorted(acting, key=lambda mark: mark.signal is not Signal.MEMORY)
 
     def is_relieved(self, headroom: Headroom) -> bool:
-        """Whether no mark is crossed, with the room to be reclaimed beyond each of them."""
+        """Whether no threshold is crossed, including the amount to be reclaimed beyond each of them."""
         rooms = ((mark, headroom[mark.signal]) for mark in self._marks if mark.signal in headroom)
         return not any(mark.is_crossed(room, with_reclaim=True) for mark, room in rooms)
 

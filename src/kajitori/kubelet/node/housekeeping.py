@@ -151,7 +151,7 @@ class Housekeeping:
     # --- pressure
 
     async def _relieve(self) -> None:
-        """Evict at most one pod per beat, so that the room it frees is seen before the next one."""
+        """Evict at most one pod per beat, so that the capacity it frees is seen before the next one."""
         headroom = self.headroom()
         acting = self._watch.observe(headroom, self._clock.monotonic())
         if not acting:

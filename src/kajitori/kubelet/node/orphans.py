@@ -35,7 +35,7 @@ class Orphans:
                 self._start_worker(_pod_of(sandbox)).remove()
 
     async def end_when_possible(self) -> None:
-        """Do the same as soon as the runtime answers."""
+        """Do the same as soon as the runtime responds."""
         while True:
             try:
                 return await self.end()

@@ -13,7 +13,7 @@ _ORDER = (BEST_EFFORT, BURSTABLE, GUARANTEED)
 def to_push_out(pod: Object, others: Sequence[Object], fits: Callable[[Sequence[Object]], bool]) -> list[Object]:
     """The fewest and least important pods that will do; none when the pod is not critical, or would not fit anyway.
 
-    `fits` says whether the pod has room beside the pods that it is given.
+    `fits` says whether the pod fits beside the pods that it is given.
     """
     if not is_critical(pod):
         return []

@@ -34,7 +34,7 @@ EXIT_TIMEOUT_S = 30.0
 async def purge_node(
     config: ContainerdConfig, cgroup: str, clock: Clock, runtime: Runtime | None, mounts_below: tuple[Path, ...] = ()
 ) -> None:
-    """Stop and remove everything that this containerd runs. If `runtime` is given and answers, networks are torn down
+    """Stop and remove everything that this containerd runs. If `runtime` is given and responds, networks are torn down
     too."""
     if runtime is not None and Containerd(config, clock).running is not None:
         with contextlib.suppress(TimeoutError, RuntimeFailure):

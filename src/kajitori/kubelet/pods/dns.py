@@ -33,7 +33,7 @@ def parse_resolv_conf(text: str) -> DnsConfig:
 
 
 def read_host_dns(file: Path | None, resolved_file: Path = RESOLVED_FILE) -> DnsConfig:
-    """The node's resolver settings. systemd-resolved answers on an address that pods cannot reach; its own file names
+    """The node's resolver settings. systemd-resolved listens on an address that pods cannot reach; its own file names
     the real servers.
 
     That file replaces only the usual one: a file that an operator chose is taken as it is.

@@ -39,7 +39,7 @@ class WatchedObjects:
         self._users: dict[_Name, set[str]] = {}
 
     async def get(self, pod_uid: str, resource: Resource, namespace: str, name: str) -> Object | None:
-        """Answers from the watch once that has listed; until then from the server, so that the first use waits for one
+        """Reads from the watch once that has listed; until then from the server, so that the first use waits for one
         request only."""
         if resource.plural not in WATCHED:
             return await self._fetch(resource, namespace, name)

@@ -65,7 +65,7 @@ class PodState:
     pod: Object
     """The object, with the resources that the node has granted."""
     observed: bool = False
-    """Whether the runtime has been looked at since the agent started."""
+    """Whether the runtime has been inspected since the agent started."""
     removed: bool = False
     """Whether the API no longer has the object."""
     restarting_all: bool = False

@@ -1,6 +1,6 @@
 """One HTTP/1.1 GET, as a probe or a lifecycle hook makes it: no certificate check, few redirects.
 
-It is as tolerant as Go's client: it accepts lines that end in LF alone, answers before the final one, relative
+It is as tolerant as Go's client: it accepts lines that end in LF alone, responses before the final one, relative
 redirects.
 """
 
@@ -81,11 +81,11 @@ class _Progress:
 
 
 class BadResponse(Exception):
-    """The server answered, but not in HTTP."""
+    """The server responded, but not in HTTP."""
 
 
 class PlainResponse(BadResponse):
-    """An HTTP answer where TLS was expected."""
+    """An HTTP response where TLS was expected."""
 
 
 def resolve_port(port: int | str, container: Object) -> int:
@@ -190,7 +190,7 @@ async def get(request: HttpRequest, progress: _Progress | None = None) -> HttpRe
     try:
         reader, writer = await asyncio.open_connection(request.host, request.port, ssl=tls, limit=HEADER_BYTES_MAX)
     except ssl.SSLError as error:
-        # OpenSSL's reasons for a server that answers the greeting in plain text.
+        # OpenSSL's reasons for a server that responds to the TLS handshake in plain text.
         if error.reason in ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "RECORD_LAYER_FAILURE"):
             raise PlainResponse("http: server gave HTTP response to HTTPS client") from None
         raise BadResponse(f"tls: {(error.reason or str(error)).replace('_', ' ').lower()}") from None
@@ -206,7 +206,7 @@ async def get(request: HttpRequest, progress: _Progress | None = None) -> HttpRe
 
 
 async def _respond(reader: asyncio.StreamReader, progress: _Progress | None) -> HttpResponse:
-    """Returns the final answer; others, such as 103 Early Hints, may come before it. Lines may end in LF alone."""
+    """Returns the final response; others, such as 103 Early Hints, may come before it. Lines may end in LF alone."""
     while True:
         first = (await reader.readline()).decode("latin-1")
         if not first:

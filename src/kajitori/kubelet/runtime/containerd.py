@@ -115,7 +115,7 @@ class Containerd:
             self._child.poll()
 
     async def ready(self, runtime: Runtime) -> None:
-        """Wait until CRI answers and the sandbox image is there; raises ContainerdError when it takes too long."""
+        """Wait until CRI responds and the sandbox image is there; raises ContainerdError when it takes too long."""
         try:
             await within(self._clock, READY_TIMEOUT_S, self._responds(runtime))
         except TimeoutError:
@@ -155,7 +155,7 @@ class Containerd:
             except RuntimeUnavailable:
                 pass
             except RuntimeFailure as error:
-                # While its plugins load, containerd answers but does not yet know the service.
+                # While its plugins load, containerd responds but does not yet know the service.
                 logger.debug("containerd is not ready: %s", error)
             await self._clock.sleep(READY_TRY_S)
 

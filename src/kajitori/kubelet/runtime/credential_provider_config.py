@@ -30,7 +30,7 @@ class Provider:
     name: str
     """The name of the provider, and of its program."""
     version: str
-    """The API version of its requests and answers."""
+    """The API version of its requests and responses."""
     images: tuple[str, ...]
     cached_s: float
     arguments: tuple[str, ...] = ()

@@ -205,7 +205,7 @@ def _registry(repository: str) -> str:
 
 
 def _key(account: _Account | None, *, with_token: bool) -> tuple[str, ...]:
-    """The key under which answers for this account are kept."""
+    """The key under which responses for this account are kept."""
     if account is None:
         return ()
     whose = account.origin.namespace, account.origin.name, account.origin.uid

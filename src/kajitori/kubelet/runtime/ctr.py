@@ -32,7 +32,7 @@ def ctr_command(socket: Path, arguments: Sequence[str]) -> list[str]:
     # ctr 2 defaults to the transfer service, whose export may exit with 0 before the archive is complete.
     if verb in (("images", "import"), ("images", "export")) and major_version("ctr") >= 2:
         options.append("--local")
-    # ctr unpacks for overlayfs unless it is told otherwise.
+    # ctr unpacks for overlayfs by default.
     if verb == ("images", "import") and (noted := snapshotter_file(socket)).exists():
         options += ["--snapshotter", noted.read_text()]
     return ["ctr", "--address", str(socket), "--namespace", CRI_NAMESPACE, *verb, *options, *arguments[2:]]

@@ -1,8 +1,8 @@
 """The container runtime as the node agent uses it, in types of our own: decisions need no gRPC, and tests no
 containerd.
 
-Errors: RuntimeFailure (the runtime rejected; its message), and its subclasses RuntimeUnavailable (cannot be reached;
-try later), RuntimeNotFound (no such sandbox, container or image) and RuntimeDeadline (too slow).
+Errors: RuntimeFailure (the runtime rejected the call; its message), and its subclasses RuntimeUnavailable (cannot be
+reached; try later), RuntimeNotFound (no such sandbox, container or image) and RuntimeDeadline (too slow).
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
@@ -18,7 +18,7 @@ AroundPull = Callable[[Callable[[], Awaitable[str]]], Awaitable[str]]
 
 
 class RuntimeFailure(Exception):
-    """The runtime rejected; the message is its own."""
+    """The runtime rejected the call; the message is its own."""
 
     @property
     def description(self) -> str:
@@ -296,7 +296,7 @@ class ContainerUsage:
 
 @dataclass(frozen=True, slots=True)
 class ImageDisk:
-    """Where the runtime keeps images, and how much room they take."""
+    """Where the runtime keeps images, and how much space they take."""
 
     path: str
     used_bytes: int

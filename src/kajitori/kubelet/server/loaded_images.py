@@ -53,5 +53,5 @@ class LoadedImages:
                 async for piece in pieces:
                     await body.send(piece)
         except CtrFailed as error:
-            raise ConnectionError(str(error)) from error  # the head is on its way, so only a broken body can tell
+            raise ConnectionError(str(error)) from error  # the head is sent; only a broken body shows the error
         await body.end()

@@ -257,7 +257,7 @@ class NodeServer:
                 await body.send(chunk)
             await body.end()
 
-    # --- plain answers
+    # --- plain responses
 
     async def _healthz(self, request: Request, rest: list[str]) -> Response:
         response = await self._health.respond(request.path.rstrip("/"), request.query)

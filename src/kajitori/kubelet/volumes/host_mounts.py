@@ -16,7 +16,7 @@ from kajitori.kubelet.volumes.problems import ExpansionFailed
 
 READ_ONLY = "ro"
 FORMATTING = {"ext3": ("-F", "-m0"), "ext4": ("-F", "-m0"), "xfs": ("-f",)}
-"""Options of mkfs by kind: ask no questions, and reserve no room for root."""
+"""Options of mkfs by kind: do not prompt, and reserve no space for root."""
 NOTHING_FOUND = 2
 """blkid's exit status for a device without any signature."""
 

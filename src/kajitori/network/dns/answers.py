@@ -1,4 +1,4 @@
-"""DNS answers as record sets, before they are encoded."""
+"""DNS responses as record sets, before they are encoded."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -9,7 +9,7 @@ import dns.rdatatype
 import dns.rrset
 
 TTL_S = 5
-"""How many seconds an answer may be cached; short, because pods behind a headless Service come and go."""
+"""How many seconds a response may be cached; short, because pods behind a headless Service come and go."""
 ALIASES_MAX = 8
 """A longer chain of CNAME records is taken for a loop."""
 

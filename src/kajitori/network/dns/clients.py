@@ -1,7 +1,7 @@
 """Restricts the DNS server of a joined machine to the cluster's clients.
 
-It listens on the machine's own addresses, perhaps in sight of the whole internet. A DNS server that answers everybody
-there is soon used for attacks on others.
+It listens on the machine's own addresses, perhaps in sight of the whole internet. A DNS server that responds to
+everybody there is soon used for attacks on others.
 """
 
 from ipaddress import ip_network

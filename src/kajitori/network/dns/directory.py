@@ -1,4 +1,4 @@
-"""Finds the objects for DNS answers in the informers' memory."""
+"""Finds the objects for DNS responses in the informers' memory."""
 
 from collections.abc import Iterable
 

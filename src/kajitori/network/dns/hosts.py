@@ -36,7 +36,7 @@ def read_hosts(line: Line) -> Hosts:
     """hosts [FILE [ZONES...]] { ADDRESS NAMES... | ttl SECONDS | no_reverse | fallthrough [ZONES...] }"""
     options = {child.words[0]: child.words[1:] for child in line.children if child.words[0] in OPTIONS}
     entries: list[Sequence[str]] = [child.words for child in line.children if child.words[0] not in OPTIONS]
-    # A bare word that names no file is common in examples, where it only makes room for the zones.
+    # A bare word that names no file is common in examples, where it is only a placeholder before the zones.
     if line.words and ("/" in line.words[0] or line.has_file(line.words[0]) or not entries):
         try:
             entries[:0] = filter(

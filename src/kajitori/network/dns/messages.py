@@ -15,14 +15,14 @@ _PLAIN_UDP_SIZE = 512
 
 
 def size_max(message: dns.message.Message, tcp: bool) -> int:
-    """The largest size that an answer to this question may have."""
+    """The largest size that a response to this query may have."""
     if tcp:
         return TCP_SIZE_MAX
     return max(_PLAIN_UDP_SIZE, min(message.payload, UDP_SIZE_MAX)) if message.edns >= 0 else _PLAIN_UDP_SIZE
 
 
 def rotations(found: Answer, limit: int) -> list[Answer]:
-    """Copies of the answer, each with another one of its last records in front, so that clients spread."""
+    """Copies of the response, each with another one of its last records in front, so that clients spread."""
     last = found.answers[-1] if found.answers else None
     if last is None or len(last) < 2:
         return [found]
@@ -38,7 +38,7 @@ def rotations(found: Answer, limit: int) -> list[Answer]:
 
 
 def render(question: dns.message.Message, found: Answer, limit: int) -> bytes:
-    """The answer in the given order. If it is too long it loses its additional records, then as many others as
+    """The response in the given order. If it is too long it loses its additional records, then as many others as
     necessary, and is marked as truncated."""
     response = dns.message.make_response(question, recursion_available=True, our_payload=UDP_SIZE_MAX)
     response.set_rcode(found.rcode)
@@ -73,7 +73,7 @@ def truncation(query: bytes) -> bytes:
 
 
 def rejection(query: bytes, rcode: dns.rcode.Rcode) -> bytes:
-    """An answer with nothing but an error code; the question is repeated when it can be read."""
+    """A response with nothing but an error code; the question section is repeated when it can be read."""
     try:
         message = dns.message.from_wire(query, question_only=True)
         response = dns.message.make_response(message, recursion_available=True)

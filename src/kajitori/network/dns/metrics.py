@@ -30,7 +30,7 @@ class DnsMetrics:
         )
 
     def ready(self, kind: str, tcp: bool, rcode: str) -> None:
-        """Count an answer that came from the cache."""
+        """Count a response that came from the cache."""
         self._count(kind, tcp, rcode, "cache")
         self.hits.add(_SERVER[0], "denial" if rcode == "NXDOMAIN" else "success", _SERVER[1], "")
 
@@ -44,7 +44,7 @@ class DnsMetrics:
         self.responses.add(*_SERVER, "", rcode, plugin)
 
     def register(self, metrics: Metrics, entries: Callable[[], int]) -> None:
-        """`entries` returns the number of cached answers."""
+        """`entries` returns the number of cached responses."""
         metrics.register(*(series.family for series in (self.requests, self.responses, self.durations)))
         metrics.register(*(series.family for series in (self.hits, self.misses, self.forwarded)))
         labels = {"server": _SERVER[0], "type": "success", "zones": _SERVER[1], "view": ""}

@@ -33,7 +33,7 @@ _PLAIN_BYTES, _TCP_BYTES = 512, 65535
 
 @dataclass(frozen=True, slots=True)
 class LogRule:
-    """Questions about names below `zone` are logged when their answer belongs to one of the classes."""
+    """Queries about names below `zone` are logged when their response belongs to one of the classes."""
 
     zone: dns.name.Name = dns.name.root
     format: str = COMMON
@@ -42,7 +42,7 @@ class LogRule:
 
 @dataclass(frozen=True, slots=True)
 class Exchange:
-    """A question and its answer, as bytes, and how long the client waited."""
+    """A query and its response, as bytes, and how long the client waited."""
 
     query: bytes
     answer: bytes
@@ -93,7 +93,7 @@ class QueryLog:
 
 
 def class_of(answer: bytes) -> str:
-    """The class of an answer: success if the name has such records, denial if it has none, error if nobody can say."""
+    """The class of a response: success if the name has such records, denial if it has none, error if nobody can say."""
     rcode = answer[3] & 0xF
     if rcode == dns.rcode.NXDOMAIN:
         return "denial"

@@ -9,15 +9,15 @@ from kajitori.network.dns.metrics import kind_name, rcode_name
 from kajitori.network.dns.wire import with_ttl
 
 Scope = ObjectKey | str
-"""The Service on whose objects alone an answer depends, or one of these two."""
+"""The Service on whose objects alone a response depends, or one of these two."""
 EVERYTHING, NOTHING = "everything", "nothing"
 Version = tuple[int, int]
 
 
 class Ready:
-    """An answer as bytes without its id, in each rotation of its addresses, so that clients spread.
+    """A response as bytes without its id, in each rotation of its addresses, so that clients spread.
 
-    For an answer from outside, `places` are the positions of its TTLs, which count down.
+    For a response from outside, `places` are the positions of its TTLs, which count down.
     """
 
     __slots__ = ("expires_s", "kind", "places", "rcode", "scope", "turn", "variants")
@@ -54,7 +54,7 @@ class ReadyAnswers:
         return len(self._found)
 
     def keep(self, question: Hashable, ready: Ready, since: Version) -> None:
-        """`since` is the version when the work on this answer began: what has changed since then may spoil it."""
+        """`since` is the version when the work on this response began: what has changed since then may spoil it."""
         rules, objects = self.version
         if since[0] != rules or (since[1] != objects and ready.scope != NOTHING):
             return
@@ -65,7 +65,7 @@ class ReadyAnswers:
             self._drop(next(iter(self._found)))
 
     def forget(self, service: ObjectKey | None) -> None:
-        """Objects of this Service have changed, or, without one, others on which answers may depend."""
+        """Objects of this Service have changed, or, without one, others on which responses may depend."""
         self.version = self.version[0], self.version[1] + 1
         scopes: list[Scope] = [EVERYTHING, service] if service else [each for each in self._by_scope if each != NOTHING]
         for scope in scopes:

@@ -54,7 +54,7 @@ class Responder:
 
     @property
     def kept(self) -> int:
-        """The number of cached answers."""
+        """The number of cached responses."""
         return len(self._ready)
 
     def forget(self, service: ObjectKey | None = None) -> None:
@@ -73,7 +73,7 @@ class Responder:
         self._chain.close()
 
     def respond_at_once(self, query: bytes, *, tcp: bool, client: str = "") -> bytes | None:
-        """A cached answer; None when it has to be worked out."""
+        """A cached response; None when it has to be worked out."""
         ready = self._ready.get(self._key(query, tcp, client))
         now_s = self._clock.monotonic()
         if ready is None or ready.expires_s <= now_s:
@@ -82,7 +82,8 @@ class Responder:
         return ready.next(query[:2], now_s)
 
     async def respond(self, query: bytes, *, tcp: bool, client: str = "") -> bytes | None:
-        """The answer; None for a message that gets none: another response, or a query that an `acl` drops."""
+        """The response; None for a message that gets none: one that is itself a response, or a query that an `acl`
+        drops."""
         if len(query) < 12 or query[2] & 0x80:
             return None
         if (query[2] >> 3) & 0xF != dns.opcode.QUERY:
@@ -100,7 +101,7 @@ class Responder:
             logger.debug("%s: %s", message.question[0].name, unreachable)
             plugin, answer = "forward", rejection(query, dns.rcode.SERVFAIL)
         except Exception:
-            # An object or a question that we cannot handle must not leave other clients without an answer.
+            # An object or a query that we cannot handle must not leave other clients without a response.
             logger.exception("failed to respond to a query for %s", message.question[0])
             plugin, answer = "", rejection(query, dns.rcode.SERVFAIL)
         if answer is None:

@@ -29,7 +29,7 @@ def address_of(lowered: dns.name.Name) -> str:
 
 class ReverseZones:
     """The zones of the cluster's own ranges. A range that ends within a label belongs to the zone around it, of which
-    only the range's own addresses are answered for."""
+    only the range's own addresses are served."""
 
     def __init__(self, ranges: Iterable[str]) -> None:
         self._ranges = [ip_network(cidr) for cidr in ranges]

@@ -53,9 +53,9 @@ class DnsServerConfig:
     pending_max: int = 1024
     """Datagrams in work at the same time; further ones are dropped, and the client asks again."""
     query_log: Path | None = None
-    """The file for logged questions, if the owner's rules ask for a log."""
+    """The file for logged queries, if the owner's rules ask for a log."""
     serves: Callable[[str], bool] = lambda address: True
-    """Whether to answer a client at this address; others get nothing."""
+    """Whether to respond to a client at this address; others get nothing."""
 
 
 class DnsServer:
@@ -81,7 +81,7 @@ class DnsServer:
         self.port = config.port
         """The port that the server listens on while it is ready."""
         self.ready = asyncio.Event()
-        """Set while questions are answered from complete data."""
+        """Set while queries are served from complete data."""
 
     async def run(self) -> None:
         services, slices = self._directory.services, self._directory.endpoint_slices

@@ -27,7 +27,7 @@ def slice_name(node_name: str, node_ip: str) -> str:
 
 
 def dns_slice(node: Object, node_ip: str, port: int = 53) -> Object:
-    """The node's own slice; its hint keeps the questions of the node's pods on the node."""
+    """The node's own slice; its hint keeps the queries of the node's pods on the node."""
     node_name = name_of(node)
     return {
         "apiVersion": "discovery.k8s.io/v1",
@@ -79,7 +79,7 @@ class Announcer:
         self.announced = asyncio.Event()
 
     async def run(self, port: int = 53) -> None:
-        """Runs until cancelled. Start it once the server answers, with the port that it listens on."""
+        """Runs until cancelled. Start it once the server responds, with the port that it listens on."""
         self._port = port
         unsubscribe = self._nodes.subscribe(self._on_node)
         try:

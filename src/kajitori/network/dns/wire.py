@@ -28,7 +28,8 @@ def has_answers(answer: bytes) -> bool:
 
 
 def lifetime_s(answer: bytes) -> int:
-    """How long an answer may be cached: the least TTL of its records or, for a denial, what its SOA says (RFC 2308, 5).
+    """How long a response may be cached: the least TTL of its records or, for a denial, what its SOA says (RFC 2308,
+    5).
 
     0 without either, and for messages that are neither an answer nor a denial. Raises Malformed.
     """
@@ -44,7 +45,7 @@ def lifetime_s(answer: bytes) -> int:
 
 
 def ttl_places(answer: bytes) -> tuple[int, ...]:
-    """The positions of the answer's TTLs. Raises Malformed."""
+    """The positions of the response's TTLs. Raises Malformed."""
     return tuple(record.ttl_at for record in _records(answer) if record.kind != _OPT)
 
 

@@ -1,4 +1,4 @@
-"""Answers for the cluster's own names, by the Kubernetes DNS specification 1.1.0
+"""Responses for the cluster's own names, by the Kubernetes DNS specification 1.1.0
 (github.com/kubernetes/dns/blob/master/docs/specification.md). Pure: reads objects, returns records.
 
     <service>.<namespace>.svc.<domain>                        A, AAAA; CNAME for ExternalName; endpoints if headless
@@ -27,7 +27,7 @@ SCHEMA_VERSION = "1.1.0"
 
 
 class Directory(Protocol):
-    """Finds the objects from which answers are made."""
+    """Finds the objects from which responses are made."""
 
     def service(self, key: ObjectKey) -> Object | None: ...
 
@@ -42,14 +42,14 @@ class Directory(Protocol):
 
 
 class Zone:
-    """Answers questions about the cluster's domain; None for names that are not its own."""
+    """Responds to queries about the cluster's domain; None for names that are not its own."""
 
     def __init__(self, config: ZoneConfig, directory: Directory) -> None:
         self._config = config
         self._directory = directory
         self.origin = dns.name.from_text(config.domain)
         self.ttl_s = TTL_S
-        """How long clients may keep an answer."""
+        """How long clients may keep a response."""
         self._reverse_zones = ReverseZones(config.cluster_ranges)
 
     def answer(self, name: Name, kind: RdataType) -> Answer | None:
@@ -60,7 +60,7 @@ class Zone:
         return self._reverse(name, lowered, kind) if is_reverse(lowered) else None
 
     def service_of(self, name: Name) -> ObjectKey | None:
-        """The Service on whose objects alone the answer about this name depends, unless it is an alias."""
+        """The Service on whose objects alone the response about this name depends, unless it is an alias."""
         lowered = name.canonicalize()
         if not lowered.is_subdomain(self.origin):
             return None
@@ -70,7 +70,7 @@ class Zone:
         return None
 
     def _finish(self, found: Answer | None, zone: Name) -> Answer:
-        """Add the SOA record to an answer that has no records (RFC 2308)."""
+        """Add the SOA record to a response that has no records (RFC 2308)."""
         if found is None:
             return Answer(rcode=dns.rcode.NXDOMAIN, authority=[self._soa(zone)])
         if not found.answers:
@@ -81,7 +81,7 @@ class Zone:
         return found
 
     def _soa(self, zone: Name) -> dns.rrset.RRset:
-        """A denial may be kept as long as an answer."""
+        """A denial may be kept as long as a positive response."""
         servers = f"ns.dns.{self.origin} hostmaster.{self.origin}"
         return dns.rrset.from_text(zone, self.ttl_s, "IN", "SOA", f"{servers} 1 7200 1800 86400 {self.ttl_s}")
 
@@ -163,7 +163,7 @@ class Zone:
     def _addresses_or_srv(
         self, name: Name, key: ObjectKey, targets: list[Target], kind: RdataType, wanted: tuple[str, str] | None
     ) -> Answer | None:
-        """The answer for a headless Service: its endpoints' addresses, or a SRV record for each endpoint and port."""
+        """The response for a headless Service: its endpoints' addresses, or a SRV record for each endpoint and port."""
         if wanted is None and kind != dns.rdatatype.SRV:
             return addresses(kind, name, sorted({t.ip for t in targets}))
         records = [

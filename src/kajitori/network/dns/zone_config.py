@@ -11,4 +11,4 @@ class ZoneConfig:
     dns_ips: tuple[str, ...] = ("10.96.0.10",)
     """The addresses of the DNS Service, one a family."""
     cluster_ranges: tuple[str, ...] = ("10.96.0.0/16", "10.244.0.0/16")
-    """Reverse names in these ranges are answered only here; others may be known upstream."""
+    """Reverse names in these ranges are resolved only here; others may be known upstream."""

@@ -21,7 +21,7 @@ Find = Callable[[Object], Upstream | Condition]
 """Finds the Service port behind a reference, or says why there is none."""
 
 NOWHERE = "nowhere"
-"""A cluster that does not exist: requests for it are answered with 500."""
+"""A cluster that does not exist: requests for it get a 500 response."""
 _WELL_KNOWN = {"http": 80, "https": 443}
 _MILLION = 1_000_000
 _CHANGES = ("RequestHeaderModifier", "ResponseHeaderModifier")
@@ -111,7 +111,7 @@ def respond(status: int, said: str) -> Resource:
 
 
 def _forward(found: Action, rule: Object, find: Find) -> None:
-    """Share the requests among the backends; the share of one that cannot be used is answered with 500."""
+    """Share the requests among the backends; the share of one that cannot be used gets a 500 response."""
     shares = []
     for reference in rule.get("backendRefs") or ():
         target = find(reference)

@@ -266,7 +266,7 @@ class Gateways:
     async def _write_statuses(self) -> None:
         compiled, world, given, whole = self._compiled, self._world, self._given, self._whole
         if self._others is None:
-            return  # Another machine tells the owners.
+            return  # Another machine notifies the owners.
         if compiled is None or world is None:
             return  # The next resources are on their way, and bring us back.
         wanted = {address for each in given.values() for address in each.addresses}

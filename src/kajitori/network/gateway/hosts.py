@@ -28,5 +28,5 @@ def common_hosts(listener: str, hosts: Iterable[str]) -> tuple[str, ...]:
 
 
 def specificity(host: str) -> tuple[bool, int]:
-    """Greater for a host that is to be looked at first."""
+    """Greater for a host that is to be matched first."""
     return bool(host) and not host.startswith("*"), len(host)

@@ -69,7 +69,7 @@ def admits(allowed: Object, home: str, namespace: str, namespace_at: Callable[[O
             return (
                 found is not None and selector is not None and from_label_selector(selector).matches(labels_of(found))
             )
-        except BadRequest:  # the definitions take any text for an operator
+        except BadRequest:  # the CRDs take any text for an operator
             return False
     return choice == "All" or (choice == "Same" and home == namespace)
 

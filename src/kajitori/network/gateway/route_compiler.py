@@ -41,7 +41,7 @@ class Outcome:
 
 
 def compile_route(route: Object, kind: str, parents: list[Parent], backends: Backends, rejected: str) -> Outcome:
-    """`rejected` is Envoy's reason against the route; "" when it takes it."""
+    """`rejected` is Envoy's reason for rejecting the route; "" when it accepts it."""
     if rejected:
         return _left_out(parents, f"Envoy rejects it: {rejected}")
     found = Outcome(())

@@ -65,7 +65,7 @@ class IngressConfig:
     """Envoy's files: settings, logs, sockets. Kept between runs, removed with the node's data."""
     listen: ListenConfig = field(default_factory=ListenConfig)
     reserved: Mapping[int, str] = field(default_factory=dict)
-    """Ports that no ConfigMap may open, with the name of the part of this cluster that uses each."""
+    """Ports that no ConfigMap may open, with the name of the component of this cluster that uses each."""
     status_addresses: tuple[str, ...] = ()
     """The addresses for status.loadBalancer, one for each address family; empty leaves the status to another node."""
     is_outside: bool = False
@@ -154,7 +154,7 @@ class IngressController:
             await self._gateways.settled(opened, self._note)
         try:
             await self._compile_first(opened)
-            # An Envoy that still runs asks at once, and drops what it is not told of.
+            # An Envoy that still runs asks at once, and drops what it does not receive.
             async with serving(directory, self._feed.open_stream), asyncio.TaskGroup() as group:
                 await self._start()
                 if self._gateways is not None:

@@ -23,7 +23,7 @@ _KINDS = {TCP: socket.SOCK_STREAM, UDP: socket.SOCK_DGRAM}
 
 class StreamPorts:
     def __init__(self, cache: Cache, clock: Clock, listen: ListenConfig, reserved: Mapping[int, str]) -> None:
-        """`reserved` are the ports of this cluster's own parts, each with the name of the part."""
+        """`reserved` are the ports of this cluster's own components, each with the name of the component."""
         self._clock = clock
         self._addresses = listen.addresses
         self._reserved = {**reserved, **dict.fromkeys((listen.http_port, listen.https_port), "the Ingress itself")}

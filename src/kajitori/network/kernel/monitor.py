@@ -83,7 +83,7 @@ class KernelChanges:
 
     def _drain(self, source: socket.socket) -> None:
         """Only the author of a message matters: it names the socket that asked for the change, and the socket of `nft`
-        has the number of its process. Messages that were lost for want of room (ENOBUFS) may be anybody's."""
+        has the number of its process. Messages that were lost for lack of buffer space (ENOBUFS) may be anybody's."""
         try:
             while data := source.recv(READ_BYTES):
                 if source.proto == _NETFILTER:

@@ -96,7 +96,7 @@ def plan_sysctls(
         learning = [f"net/ipv6/conf/{link}/accept_ra" for link in links]
         changes |= {name: _ALSO_AS_ROUTER for name in learning if read(name) == "1"}
         changes |= {name: value for name, value in WANTED_IPV6.items() if read(name) != value}
-    # Strict reverse path filtering drops answers to masqueraded traffic. The kernel uses the larger value of `all` and
+    # Strict reverse path filtering drops replies to masqueraded traffic. The kernel uses the larger value of `all` and
     # the link's own.
     paths = ("net/ipv4/conf/all/rp_filter", "net/ipv4/conf/default/rp_filter")
     if any(read(path) == _STRICT_REVERSE_PATH for path in paths):

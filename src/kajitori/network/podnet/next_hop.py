@@ -40,7 +40,7 @@ async def observe_ways(addresses: Collection[str], links: Mapping[str, Link]) ->
     try:
         return parse_ways(await _ask(addresses), links)
     except CommandFailed:
-        # One address without a route hides the others' answers.
+        # One address without a route hides the others' results.
         ways: dict[str, NextHop] = {}
         for address in addresses if len(addresses) > 1 else ():
             ways |= await observe_ways([address], links)

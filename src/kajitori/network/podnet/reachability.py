@@ -21,14 +21,14 @@ TIMEOUT_S = 5.0
 BLOCKED_AFTER = 2
 """Failures in a row after which a node counts as blocked."""
 AT_ONCE = 16
-"""Questions at the same time."""
+"""The number of concurrent probes."""
 KUBELET_PORT = 10250
 
 Ask = Callable[[str, int], Awaitable[bool]]
 
 
 async def responds(address: str, port: int) -> bool:
-    """Whether anything answers there. A rejection is a response, too."""
+    """Whether anything responds there. A refused connection is a response, too."""
     try:
         _, writer = await asyncio.open_connection(address, port)
     except ConnectionRefusedError:

@@ -56,7 +56,7 @@ class PortNames:
             self._uses[key] = uses
 
     def wait(self, selects: Callable[[ObjectKey], bool], now_s: float) -> None:
-        """Look a while after a change, for policies that select a pod of this node."""
+        """Check a while after a change, for policies that select a pod of this node."""
         for key in self._uses.keys() - self._due_s.keys():
             if selects(key):
                 self._due_s[key] = now_s + GRACE_S

@@ -36,7 +36,7 @@ class Flow:
 
 
 def is_stale(flow: Flow, wanted: Mapping[Destination, frozenset[Sender]]) -> bool:
-    """Whether this is a UDP flow to one of these destinations that is answered by none of its endpoints."""
+    """Whether this is a UDP flow to one of these destinations that is served by none of its endpoints."""
     if flow.protocol != socket.IPPROTO_UDP:
         return False
     senders = wanted.get(flow.destination)

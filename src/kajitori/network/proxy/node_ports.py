@@ -35,7 +35,7 @@ def _range(text: str) -> Network:
 
 
 def addresses_within(ranges: Iterable[str], links: Mapping[str, Iterable[str]]) -> tuple[str, ...]:
-    """Those addresses of this machine's links, given in CIDR form, on which node ports answer."""
+    """Those addresses of this machine's links, given in CIDR form, on which node ports are served."""
     networks = [ip_network(text) for text in ranges]
     found = {address.partition("/")[0] for addresses in links.values() for address in addresses}
     return tuple(sorted(ip for ip in found if any(within(ip, network) for network in networks)))

@@ -101,7 +101,7 @@ def compile_ranges(config: RuleConfig) -> Ruleset:
 def udp_endpoints(
     service: Object, slices: Iterable[Object], config: RuleConfig
 ) -> dict[Destination, frozenset[Sender]]:
-    """The endpoints that may answer for each UDP destination: every address with the port, and "" with a node port.
+    """The endpoints that may serve each UDP destination: every address with the port, and "" with a node port.
 
     A flow stays with an endpoint that still serves while it terminates, whatever policies and hints say about new
     flows.
@@ -277,7 +277,7 @@ def _balance_with_affinity(port: _Port, chain: str, endpoints: tuple[Endpoint, .
 def _external(port: _Port, local: str) -> tuple[str, ...]:
     """The rules for traffic from outside. Under the policy Local, `local` is the verdict for it, and the client keeps
     its address; this node's pods, and the node itself, may still reach every endpoint. Pods of other nodes may not:
-    their packets come with their own address, which another node's endpoint would answer directly."""
+    their packets come with their own address, which another node's endpoint would respond to directly."""
     everywhere = f"goto {port.chain('svc')}" if port.backends.everywhere else "drop"
     if not local:
         return MARK_FOR_MASQUERADE, everywhere

@@ -3,8 +3,8 @@
 prerouting, output (nat)     address . protocol . port -> chain -> one endpoint
 postrouting (nat)            marked or hairpin connections get this node's address; those that this machine has with
                              itself do not, or they would end whenever the address that they got goes away
-input, forward, output       a Service port without endpoints answers "port unreachable", and so does any port that
-                             a Service lacks; an address that no Service has answers nothing
+input, forward, output       a Service port without endpoints responds with "port unreachable", and so does any port
+                             that a Service lacks; an address that no Service has does not respond
 raw prerouting               nobody but this machine itself reaches 127.0.0.0/8, though route_localnet is on; with IPv6,
                              no pod makes itself the others' router
 raw prerouting, output       the kernel does not track the tunnel between machines, only the connections in it
@@ -39,7 +39,7 @@ MARK = 0x4000
 MARK_FOR_MASQUERADE = f"meta mark set meta mark | {MARK:#x}"
 
 # While the node's DNS server restarts, a resolver that gets "port unreachable" gives up at once; one that gets
-# nothing asks again. So that answer is dropped: the destination port of the quoted packet is found behind the ICMP
+# nothing asks again. So that response is dropped: the destination port of the quoted packet is found behind the ICMP
 # header, an IP header and the source port.
 _DNS_PORTS = "{ 53, 10053 }"
 
@@ -61,7 +61,7 @@ class TableConfig:
     pod_cidr: str = "10.244.0.0/16"
     node_cidr: str = "10.89.0.0/24"
     node_port_ranges: tuple[str, ...] = ()
-    """The ranges, without overlaps, of the node's addresses on which node ports answer; none stands for all
+    """The ranges, without overlaps, of the node's addresses on which node ports are served; none stands for all
     addresses."""
     family: IPFamily = IPV4
 

@@ -26,7 +26,7 @@ def slices_by_service(slices: Iterable[Object]) -> dict[ObjectKey, list[Object]]
 
 
 class ServiceSlices:
-    """The cluster's EndpointSlices by Service, from one informer that every network part shares."""
+    """The cluster's EndpointSlices by Service, from one informer that every network component shares."""
 
     def __init__(self, cache: Cache) -> None:
         self.informer: Informer = cache.informer(ENDPOINT_SLICE)

@@ -1,4 +1,4 @@
-"""RowCache the queries of `kajitori why`; `kajitori.api.kinds.scheduler_queries` describes the protocol."""
+"""Serves the queries of `kajitori why`; `kajitori.api.kinds.scheduler_queries` describes the protocol."""
 
 import logging
 import math
@@ -44,7 +44,7 @@ class Queries:
 
 
 async def serve_queries(client: Client, core: SchedulingCore) -> None:
-    """Answer queries until cancelled."""
+    """Serve queries until cancelled."""
     failures, queries = 0, Queries(core)
     while True:
         try:

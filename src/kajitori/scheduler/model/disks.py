@@ -8,7 +8,7 @@ from kajitori.api.meta import Object
 
 @dataclass(frozen=True, slots=True)
 class Disk:
-    """`servers` tell disks apart that only those servers know by name; read-only pods may share a `shareable` disk."""
+    """`servers` distinguish disks that only those servers know by name; read-only pods may share a `shareable` disk."""
 
     kind: str
     name: str

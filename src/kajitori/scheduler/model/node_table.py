@@ -139,7 +139,7 @@ class NodeTable:
     def remember(
         self, key: Hashable, compute: Callable[[Rows], Response], at: Callable[[int], Any] | None = None
     ) -> Response:
-        """The response of `compute(rows)`, computed again only for rows whose node or pods changed since the last time.
+        """The result of `compute(rows)`, computed again only for rows whose node or pods changed since the last time.
 
         `at(row)`, if given, computes the same for one row in plain numbers.
         """
@@ -147,7 +147,7 @@ class NodeTable:
         return response
 
     def while_nodes_stay(self, key: Hashable, compute: Callable[[], Any]) -> Any:
-        """The response of `compute()`, computed again only when a node (not its pods) changed since the last time."""
+        """The result of `compute()`, computed again only when a node (not its pods) changed since the last time."""
         return self._responses.whole(key, self._node_log, compute)
 
     @property
@@ -174,7 +174,7 @@ class NodeTable:
         return column
 
     def rows_where(self, test: Callable[[dict[str, str]], bool]) -> Mask:
-        """The nodes whose labels pass an arbitrary test, for operators that ids cannot respond."""
+        """The nodes whose labels pass an arbitrary test, for operators that ids cannot evaluate."""
         mask: Mask = np.zeros(self.rows, bool)
         for row in self._row_of.values():
             mask[row] = self.alive[row] and test(self.labels[row])
@@ -351,5 +351,5 @@ class NodeTable:
         self.features += [()] * more
         self.pods += [{} for _ in range(more)]
         self.host_ports += [set() for _ in range(more)]
-        # All remembered answers are too short now.
+        # All cached results are too short now.
         self._note_node(self.rows - 1)

@@ -15,7 +15,7 @@ Response = NDArray[Any]
 LOG_MAX = 4096
 """Changed rows remembered; a reader that is further behind computes everything again."""
 RESPONSES_MAX = 256
-"""RowCache kept (5,000 nodes: 5 to 40 kB each); the one asked for longest ago is dropped."""
+"""The number of cached results (5,000 nodes: 5 to 40 kB each); the least recently used one is dropped."""
 _SINGLY_MAX = 4
 """Up to this many changed rows, plain numbers are faster than arrays."""
 
@@ -48,7 +48,8 @@ class _Remembered:
 
 
 class RowCache:
-    """RowCache by the question's key. An array handed out may change in place later: use it at once, never keep it."""
+    """Cached results by the key of the query. An array handed out may change in place later: use it at once, never keep
+    it."""
 
     def __init__(self) -> None:
         self._known: BoundedCache[Hashable, _Remembered] = BoundedCache(RESPONSES_MAX)
@@ -63,8 +64,9 @@ class RowCache:
     ) -> Any:
         """The result for every row, computed again only for changed rows.
 
-        `compute(rows)` answers for some rows; a row's result may depend on nothing but that row. `at(row)` does the
-        same for a single row, as after placing one pod: plain numbers take a tenth of the time that short arrays take.
+        `compute(rows)` returns the results for some rows; a row's result may depend on nothing but that row. `at(row)`
+        does the same for a single row, as after placing one pod: plain numbers take a tenth of the time that short
+        arrays take.
         """
         known = self._known.use(key)
         changed = None if known is None or len(known.result) != rows else log.since(known.revision)

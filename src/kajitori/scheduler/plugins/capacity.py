@@ -35,7 +35,7 @@ def rows_with_space(claim: Object, cluster: Cluster) -> Mask | None:
             continue
         selector = from_label_selector(capacity.get("nodeTopology"))
         if len(selector.requirements) == 1 and selector.requirements[0].operator == IN:
-            # Local storage has one object for each node: one look at the column answers for all of them.
+            # Local storage has one object for each node: one pass over the column covers all of them.
             by_label[selector.requirements[0].key] += selector.requirements[0].values
         else:
             mask |= rows_of_selector(selector, nodes)

@@ -16,7 +16,7 @@ def _untolerated(pod: PodView, taints: tuple[Taint, ...], effects: tuple[str, ..
 
 
 class TaintToleration(Filter, Score):
-    """Nodes with equal taints share one answer."""
+    """Nodes with equal taints share one result."""
 
     name = "TaintToleration"
     refusal = "node(s) had untolerated taint(s)"

@@ -70,7 +70,7 @@ class _Step(Opaque):
 
 
 class Authorizer(_Step):
-    """The variable `authorizer`. `responses` holds the checks answered so far."""
+    """The variable `authorizer`. `responses` holds the checks resolved so far."""
 
     __slots__ = ()
     cel_type = opaque("kubernetes.authorization.Authorizer")

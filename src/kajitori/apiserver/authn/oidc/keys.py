@@ -23,7 +23,7 @@ _KEYS_MAX = 256
 
 
 def https_fetch(ca: bytes, clock: Clock) -> Fetch:
-    """Makes a function that fetches over TLS. `ca` is the trusted PEM bundle; empty trusts that of the
+    """Makes a function that fetches over TLS. `ca` is the trusted PEM bundle; empty uses the CA bundle of the
     machine."""
 
     async def fetch(url: str) -> bytes:

@@ -26,7 +26,7 @@ _ONLY_SIGNATURE: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Issuer:
-    """An issuer's configuration. `ca` is a PEM bundle; empty trusts that of the machine."""
+    """An issuer's configuration. `ca` is a PEM bundle; if it is empty, the machine's CAs are trusted."""
 
     url: str
     audiences: tuple[str, ...]

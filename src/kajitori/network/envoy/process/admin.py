@@ -12,11 +12,11 @@ from kajitori.network.errors import NetworkError
 ADMIN_SOCKET, OLD_ADMIN_SOCKET = "admin.sock", "admin-before.sock"
 _RESPONSE_BYTES_MAX = 1 << 24
 _TIMEOUT_S = 30.0
-"""Envoy answers nothing while it reads a change, and needs a second for each thousand Services."""
+"""Envoy does not respond while it reads a change, and needs a second for each thousand Services."""
 
 
 class Admin:
-    """Every question raises NetworkError or OSError when Envoy does not answer it."""
+    """Every request raises NetworkError or OSError when Envoy does not respond to it."""
 
     def __init__(self, directory: Path, clock: Clock, socket: str = ADMIN_SOCKET) -> None:
         self._directory = directory
@@ -51,7 +51,7 @@ class Admin:
         await self._text("/drain_listeners", "POST")
 
     async def requests(self) -> int:
-        """The number of HTTP requests that Envoy is answering."""
+        """The number of HTTP requests that Envoy is serving."""
         lines = (await self._text("/stats?filter=downstream_rq_active")).splitlines()
         return sum(int(line.rpartition(": ")[2]) for line in lines if not line.startswith("http.admin."))
 

@@ -31,7 +31,7 @@ _HTTP2_LIMITS = {
     "initial_connection_window_size": 1 << 20,
 }
 _TRUST = "x-kajitori-trust"
-"""Tells `lua/location.lua` against which CA the connection's client certificate was verified."""
+"""Reports to `lua/location.lua` against which CA the connection's client certificate was verified."""
 _OFFERS_OF_TLS = {"prefix": "TLS/", "ignore_case": True}
 """Some clients offer this upgrade with ordinary requests (RFC 2817)."""
 _SCOPED_ROUTES = {

@@ -128,7 +128,7 @@ class Location:
         if client := settings.client_auth:
             page: dict[str, Any] = {"error_page": self.text(client.error_page)} if client.error_page else {}
             wanted = {"mode": client.mode, "trust": client.fingerprint, "passes": client.passes_certificate}
-            # Without the CAs' names, a revoked certificate cannot be told from one of an unknown CA.
+            # Without the CAs' names, a revoked certificate cannot be distinguished from one of an unknown CA.
             if client.mode == "optional_no_ca" and not (client.crl and client.issuers is None):
                 page |= {"unknown_ca": {"known": dict.fromkeys(client.issuers or (), True), "crl": bool(client.crl)}}
             self._request["certificate"] = wanted | page

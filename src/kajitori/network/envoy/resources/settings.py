@@ -11,7 +11,7 @@ ResponseHeader = tuple[str, str, str]
 
 @dataclass(frozen=True, slots=True)
 class Cors:
-    """The values of the headers in answers to cross-origin requests."""
+    """The values of the headers in responses to cross-origin requests."""
 
     origins: tuple[str, ...] = ("*",)
     methods: str = "GET, PUT, POST, DELETE, PATCH, OPTIONS"
