@@ -18,7 +18,7 @@ OWN = "127.0.0.1:6443"
 
 
 class Cluster:
-    """Servers by their state: `delay_s` until one answers, which is endless for a frozen one."""
+    """Servers by their state: `delay_s` until one responds, which is endless for a frozen one."""
 
     def __init__(self, clock: VirtualClock) -> None:
         self.clock = clock

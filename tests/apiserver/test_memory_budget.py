@@ -22,7 +22,7 @@ UPLOAD = b"POST /0 HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (2 * MIB)
 
 
 class Client(asyncio.Transport):
-    """A connection whose client reads only when it is told to."""
+    """A connection whose client reads only on request."""
 
     def __init__(self, server: HttpServer, data: bytes) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""Which paths exist and which methods they support; all other requests are answered in upstream's form."""
+"""Which paths exist and which methods they support; all other requests get a response in upstream's form."""
 
 import orjson
 import pytest

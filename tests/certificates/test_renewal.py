@@ -37,7 +37,7 @@ def test_every_certificate_is_valid_at_every_moment_of_two_years(tmp_path: Path,
     while now_s < NOW_S + 2 * 365 * DAY_S:
         due_s = renew(layout, record, now_s).due_s
         assert due_s > now_s
-        # The supervisor looks once a minute; until then, nothing may have ended.
+        # The supervisor checks once a minute; until then, nothing may have expired.
         now_s, renewals = due_s + CHECK_INTERVAL_S, renewals + 1
         assert [found for found in certificates_of(layout, record) if found.fault(now_s)] == []
         for kubeconfig in (layout.kubeconfig, *layout.identity("x").parent.iterdir()):

@@ -1,4 +1,4 @@
-"""One server at a time replaces the CAs, and another one is told who does."""
+"""One server at a time replaces the CAs, and another one learns which one."""
 
 import asyncio
 

@@ -34,7 +34,7 @@ async def running(cache, clock):
 
 
 def scenario(server, scenario, **selection):
-    """Run `story(informer, heard, clock)` with an informer of pods that has synced."""
+    """Run `scenario(informer, heard, clock)` with an informer of pods that has synced."""
 
     async def main():
         clock = VirtualClock()

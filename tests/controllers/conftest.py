@@ -338,7 +338,7 @@ class Loops:
     def run(
         self, controllers: list[Any], scenario: Callable[[], Awaitable[None]], settings: Settings | None = None
     ) -> ControllerManager:
-        """Run the scenario while the loops run; returns when both have ended."""
+        """Run the scenario while the controllers run; returns when both have ended."""
 
         async def main() -> ControllerManager:
             manager = ControllerManager(Judged(self.api), self.clock, controllers, settings=settings)
@@ -354,7 +354,7 @@ class Loops:
         return asyncio.run(main())
 
     async def settle(self, seconds: float = 1.0) -> None:
-        """Wait until the loops have finished their reactions."""
+        """Wait until the controllers have finished their reactions."""
         for _ in range(5):
             await self.clock.advance(seconds / 5)
 

@@ -1,4 +1,5 @@
-"""No loop repeats a rejected write without pause. All of them want to write here, and the API server rejects it."""
+"""No controller repeats a rejected write without pause. All of them want to write here, and the API server rejects
+it."""
 
 from collections import Counter
 from collections.abc import Callable

@@ -206,7 +206,7 @@ def test_stopping_manager_releases_the_lease(loops: Any, monkeypatch: pytest.Mon
 
     async def main() -> None:
         manager = ControllerManager(loops.api, loops.clock, [], lead=lead)
-        monkeypatch.setattr(manager.cache, "run", asyncio.Event().wait)  # ends at once when it is told to
+        monkeypatch.setattr(manager.cache, "run", asyncio.Event().wait)  # ends at once on request
         monkeypatch.setattr(manager, "_run_loops", asyncio.Event().wait)
         task = asyncio.ensure_future(manager.run())
         await loops.settle()

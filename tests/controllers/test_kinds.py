@@ -1,4 +1,4 @@
-"""The kinds that the loops follow, from both forms of discovery."""
+"""The kinds that the controllers follow, from both forms of discovery."""
 
 import asyncio
 
@@ -50,7 +50,7 @@ def test_legacy_and_aggregated_discovery_agree() -> None:
 
 
 async def silent_group(method, path, body=b"", headers=None):
-    """The discovery document of a group whose server behind ours answered before, but no longer does."""
+    """The discovery document of a group whose server behind ours responded before, but no longer does."""
     widget = {
         "resource": "widgets",
         "responseKind": {"group": "example.com", "version": "v1", "kind": "Widget"},

@@ -1,4 +1,4 @@
-"""When the response to a creation gets lost, the loop looks for the object before it plans the next one."""
+"""When the response to a creation gets lost, the controller looks for the object before it plans the next one."""
 
 from itertools import count
 from typing import Any

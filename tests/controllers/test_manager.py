@@ -1,4 +1,4 @@
-"""The loops that run, and how they continue when another one fails."""
+"""The controllers that run, and how they continue when another one fails."""
 
 from typing import Any
 

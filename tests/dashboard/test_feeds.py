@@ -1,4 +1,4 @@
-"""The bounds and the recovery of the server's parts, in one process."""
+"""The bounds and the recovery of the server's components, in one process."""
 
 import asyncio
 from contextlib import asynccontextmanager

@@ -1,4 +1,4 @@
-"""Questions to API servers over TLS, on the loopback: what each kind of response, and none, means."""
+"""Requests to API servers over TLS, on the loopback: what each kind of response, and none, means."""
 
 import asyncio
 import socket

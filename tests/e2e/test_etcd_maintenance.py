@@ -33,7 +33,7 @@ QUOTA_BYTES, VALUE = 16 * MIB, b"x" * (MIB // 2)
 
 
 class Server:
-    """One etcd, and what looks after it."""
+    """One etcd, and its maintenance."""
 
     def __init__(self, store: EtcdStorage, folder: Path) -> None:
         self.store = store

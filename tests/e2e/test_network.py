@@ -64,7 +64,8 @@ server.serve_forever()
 
 
 class World:
-    """Two nodes, pods made by the real CNI plugins, and in each a server that answers its name and the client's."""
+    """Two nodes, pods made by the real CNI plugins, and in each a server that responds with its name and the
+    client's."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory

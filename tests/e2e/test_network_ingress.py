@@ -252,7 +252,7 @@ def certificate_subject(host: str) -> str:
 
 
 async def check_rolling_update(backends: Backends) -> None:
-    """Replace each server: a new one is published, while the old one is unpublished and told to end.
+    """Replace each server: a new one is published, while the old one is unpublished and asked to stop.
 
     A request that may be repeated succeeds even if a server closes its connections at once. Any other request needs a
     server that continues to serve until it gets no more requests.

@@ -30,7 +30,7 @@ def space(notes: Cluster) -> Iterator[Space]:
 
 
 def knock(host: str, port: int, limit_s: int = 2) -> str:
-    """A program that ends with 0 if it is let in, and with 7 if nobody answers."""
+    """A program that ends with 0 if it is let in, and with 7 if nobody responds."""
     return (
         f"const s = require('net').connect({port}, '{host}', () => process.exit(0)); "
         f"s.setTimeout({limit_s * 1000}, () => process.exit(7)); s.on('error', () => process.exit(7))"

@@ -35,7 +35,7 @@ class Datagrams(asyncio.DatagramProtocol):
 
 
 async def serve(name: bytes, address: str) -> None:
-    """Answers each line over TCP, and each datagram, with the server's name in front."""
+    """Responds to each line over TCP, and each datagram, with the server's name in front."""
 
     async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while line := await reader.readline():
@@ -58,7 +58,7 @@ def open_ports(api: FixedApi, protocol: str, ports: dict[str, str]) -> None:
 
 
 async def ask(port: int, lines: bytes) -> bytes:
-    """The responses to these lines on a new connection; b"" when nobody answers."""
+    """The responses to these lines on a new connection; b"" when nobody responds."""
     try:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(lines)

@@ -20,7 +20,7 @@ WEB, DATABASE = "app=web", "app=database"
 
 
 def settle(notes: Cluster, replicas: int = 3) -> None:
-    """Wait until exactly this many web pods exist, are ready, and answer."""
+    """Wait until exactly this many web pods exist, are ready, and respond."""
 
     def ready() -> bool:
         pods = notes.pods(WEB).values()

@@ -31,7 +31,7 @@ def three(cluster: Cluster, free_host: None, tmp_path_factory: pytest.TempPathFa
 
 
 def whoami(host: str, port: int = 8080) -> str:
-    """A program for node that prints who answers."""
+    """A program for node that prints who responds."""
     return f"fetch('http://{host}:{port}/whoami').then(r => r.text()).then(console.log)"
 
 

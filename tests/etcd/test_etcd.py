@@ -126,7 +126,7 @@ def test_server_without_a_quorum_does_not_continue_alone(layout: Layout, monkeyp
 @pytest.mark.parametrize("is_removed", [True, False])
 def test_member_removal_tolerates_a_lost_response(is_removed: bool) -> None:
     class Stopping:
-        """The first request gets no response, and the other members answer the next ones."""
+        """The first request gets no response, and the other members respond to the next ones."""
 
         def __init__(self) -> None:
             self.members, self.asked = [1, 2, 3], 0

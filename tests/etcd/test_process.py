@@ -25,8 +25,8 @@ async def _at_once(*_: object) -> str:
 def run(
     folder: Path, monkeypatch: pytest.MonkeyPatch, program: tuple[str, ...], *, outdated: int = 0, stops: bool = False
 ) -> int:
-    """How often the program is started. `outdated` is how often it has to start again; then the part is told to stop,
-    if it `stops`."""
+    """How often the program is started. `outdated` is how often it has to start again; then the component is asked to
+    stop, if it `stops`."""
     write_record(Layout(folder), ClusterRecord(nodes=0, store="etcd"))
     starts, stopping = list[bool](), asyncio.Event()
 

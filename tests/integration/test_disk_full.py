@@ -1,4 +1,5 @@
-"""A real file system that fills up: the store reports it, keeps acknowledged writes, and continues with new room."""
+"""A real file system that fills up: the store reports it, keeps acknowledged writes, and continues once space is
+free."""
 
 import os
 import subprocess

@@ -46,7 +46,7 @@ def tls_of(server: ApiProcess) -> ssl.SSLContext:
 
 
 def asked(server: ApiProcess, tls: ssl.SSLContext, path: str = "/livez") -> ssl.SSLSocket:
-    """A connection on which one request has been answered."""
+    """A connection on which one request has been served."""
     plain = socket.create_connection(("127.0.0.1", server.port), timeout=LIMIT_S)
     # Otherwise the request waits 40 ms for the server's delayed acknowledgement of the handshake.
     plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -62,7 +62,7 @@ def files_in(directory):
 
 
 def write_cluster(layout, version, random):
-    """Each part of the cluster is different in each version."""
+    """Each component of the cluster is different in each version."""
     for path in (layout.pki / "ca.key", layout.settings / "audit.yaml"):
         path.parent.mkdir(parents=True)
         path.write_text(version)

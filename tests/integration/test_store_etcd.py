@@ -210,7 +210,7 @@ def test_killed_members_cause_no_errors(two: TwoServers):
         for member in (0, 1, 2):
             await more_writes(100)
             two.etcd.kill(member)
-            # Writes that the old leader was processing are answered when etcd gives up on them, after 7 s.
+            # Writes that the old leader was processing get a response when etcd gives up on them, after 7 s.
             await more_writes(100)
             two.etcd.start(member)
         await more_writes(100)
@@ -258,7 +258,7 @@ def test_quorum_loss_rejects_requests_until_recovery(two: TwoServers):
         reads = [status(client, "GET", f"{path}/steady") for client in (a, b)]
         writes = [status(client, "POST", path, body) for client in (a, b)]
         assert set(await asyncio.gather(*reads, *writes)) <= {503, 504}
-        # Reads that accept old data, by resourceVersion=0, are still answered.
+        # Reads that accept old data, by resourceVersion=0, are still served.
         assert await status(b, "GET", f"{path}/steady?resourceVersion=0") == 200
         two.etcd.start(0, 1)
         await asyncio.to_thread(two.etcd.wait)

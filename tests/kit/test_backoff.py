@@ -1,4 +1,4 @@
-"""The back-off grows, is limited, and spreads if it is told to."""
+"""The back-off grows, is limited, and has optional jitter."""
 
 import random
 

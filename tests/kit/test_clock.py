@@ -1,4 +1,4 @@
-"""Virtual time moves only when it is told to, through every timer, in order."""
+"""Virtual time moves only on request, through every timer, in order."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Many equal questions take few requests, and no response is older than its question."""
+"""Many equal queries take few requests, and no response is older than its query."""
 
 import asyncio
 from collections.abc import Callable, Coroutine
@@ -10,7 +10,7 @@ from kajitori.kit.latest import Latest
 
 
 class Server:
-    """Responds with the number of the request once it is told to."""
+    """Responds with the number of the request once the test releases it."""
 
     def __init__(self) -> None:
         self.requests: list[asyncio.Future[int]] = []

@@ -1,4 +1,4 @@
-"""A node of a cluster with both address families, and what its pods tell of it."""
+"""A node of a cluster with both address families, and what its pods report about it."""
 
 import asyncio
 from dataclasses import replace

@@ -116,7 +116,7 @@ def test_cached_results_equal_those_of_a_fresh_table(new_world):
 
 
 def _compare_with_fresh(new_world, nodes, pods):
-    """The same placements, once with all responses remembered, and once given to a new table all at once."""
+    """The same placements, once with all results cached, and once given to a new table all at once."""
     world, placed = new_world(), []
     for node in nodes.values():
         world.nodes.put_node(node)

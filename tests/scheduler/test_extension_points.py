@@ -257,7 +257,7 @@ def test_custom_post_filter_plugin(world, pod):
 
 
 class Wire:
-    """An extender that gives prepared answers; `asked` contains the questions."""
+    """An extender that gives prepared responses; `asked` contains the requests."""
 
     responses: ClassVar[dict] = {}
     asked: ClassVar[list] = []

@@ -1,4 +1,4 @@
-"""More important pods and the room made for them, while victims take time to end and other pods come and go."""
+"""More important pods and the capacity freed for them, while victims take time to end and other pods come and go."""
 
 from collections import Counter
 
@@ -182,7 +182,7 @@ async def test_no_eviction_for_a_pod_that_would_still_not_fit():
 
 @scenario
 async def test_preemption_also_satisfies_spread_constraints():
-    """Evicting one pod of low priority would free enough room, but only without two of them are the nodes even."""
+    """Evicting one pod of low priority would free enough capacity, but only without two of them are the nodes even."""
     app = {"app": "web"}
     constraint = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
     pods = [pod("high", cpu="9", priority=HIGH, nodeName="a")]
@@ -200,7 +200,7 @@ async def test_preemption_also_satisfies_spread_constraints():
 
 @scenario
 async def test_victim_still_waiting_for_its_volume_is_requeued():
-    """It is not on its node yet: it need not be deleted, and its room is free at once."""
+    """It is not on its node yet: it need not be deleted, and its capacity is free at once."""
     async with running(node("a", cpu="1"), STORAGE_CLASS, claim(), with_claim("low")) as cluster:
         await cluster.clock.advance(5)
         assert await nominations(cluster) == {"low": "a"}

@@ -1,4 +1,4 @@
-"""Adding up requests gives the same responses as trying all filters, for any cluster."""
+"""Adding up requests gives the same results as trying all filters, for any cluster."""
 
 import random
 
@@ -28,7 +28,7 @@ def _budget(rng):
 
 
 def _crowded(world, pod, rng):
-    """Fill different nodes with different pods, with some room reserved for others; returns a new pod."""
+    """Fill different nodes with different pods, with some capacity reserved for others; returns a new pod."""
     numbers = iter(range(1000))
 
     def one(**spec):

@@ -1,4 +1,5 @@
-"""Checks who may read the pages of a part, by the rules of upstream's delegated authentication and authorization."""
+"""Checks who may read the pages of a component, by the rules of upstream's delegated authentication and
+authorization."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""The port on which a part reports its health."""
+"""The port on which a component reports its health."""
 
 import asyncio
 import contextlib

@@ -27,7 +27,7 @@ async def fill(store, *keys):
 
 
 async def rewrite(store, count, value=b""):
-    """Write one key again and again, and return the revisions. Fifty writes at a time are answered within a store's
+    """Write one key again and again, and return the revisions. Fifty writes at a time are acknowledged within a store's
     limit on a busy machine, too."""
     found = []
     for begin in range(0, count, 50):

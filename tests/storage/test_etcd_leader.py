@@ -46,7 +46,7 @@ def test_a_learner_takes_no_requests() -> None:
 
 
 class Wire:
-    """Members of which the silent ones answer nothing, and the others know the leader of the moment."""
+    """Members of which the silent ones do not respond, and the others know the leader of the moment."""
 
     def __init__(self, calls: Calls, leader: str, silent: set[str]) -> None:
         self.leader, self.silent, self.asked = leader, silent, list[str]()

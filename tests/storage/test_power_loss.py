@@ -29,8 +29,8 @@ KEYS = [f"/pods/{n}" for n in range(8)]
 
 
 class Load:
-    """Submits a batch, and the next one when it is answered, as callers do. `stored` has the change of each revision;
-    `acknowledged` is the newest revision that was reported to a caller."""
+    """Submits a batch, and the next one when it is acknowledged, as callers do. `stored` has the change of each
+    revision; `acknowledged` is the newest revision that was reported to a caller."""
 
     def __init__(self, rng: random.Random, batches: int) -> None:
         self.rng = rng

@@ -222,7 +222,7 @@ def test_full_disk_is_reported_and_no_acknowledged_write_is_lost(path: Path):
         else:
             raise AssertionError("the disk never filled up")
         full_at = await store.revision()
-        # Reads still work, small writes may, and once there is room all do.
+        # Reads still work, small writes may, and once there is space all do.
         assert (await store.read(A)).value.startswith(b"9")
         pragma("max_page_count", 1 << 30)
         assert await store.commit(Put(B, b"x" * 5_000)) == full_at + 1

@@ -1,1 +1,1 @@
-"""Benchmarks: `./run bench`. Absolute figures vary between machines; compare only within one run."""
+"""Benchmarks: `./run bench`. Absolute results vary between machines; compare only within one run."""

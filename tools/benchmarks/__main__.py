@@ -1,4 +1,4 @@
-"""./run bench                          the main figures, on clusters on this machine (needs root)
+"""./run bench                          the main metrics, on clusters on this machine (needs root)
 ./run bench --server URL --token T   the API server load test against any cluster; TLS is not verified
 ./run bench NAME [--help]            one benchmark:
 """

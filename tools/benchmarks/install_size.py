@@ -1,6 +1,6 @@
 """Measures the disk space of the control plane: `pip install` of this repository into a new virtual environment.
 
-A test cluster runs there once, so that the figure includes any bytecode that Python writes on first use.
+A test cluster runs there once, so that the result includes any bytecode that Python writes on first use.
 """
 
 import argparse

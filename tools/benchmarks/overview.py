@@ -1,6 +1,6 @@
-"""Prints the main figures: latency on one node, API server throughput, and the cost of the controllers.
+"""Prints the main metrics: latency on one node, API server throughput, and the cost of the controllers.
 
-Each figure is shown beside its goal. A missed goal is not an error: tests check behaviour, this reports speed.
+Each metric is shown beside its goal. A missed goal is not an error: tests check behaviour, this reports speed.
 """
 
 import argparse

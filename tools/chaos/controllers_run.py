@@ -64,7 +64,7 @@ class Day:
                     actor.result()
 
     async def restart(self) -> None:
-        """Stop the loops at any point of their work, and start new ones."""
+        """Stop the controllers at any point of their work, and start new ones."""
         await self.stop()
         manager = ControllerManager(
             WireClient(self.wire),

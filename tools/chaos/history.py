@@ -1,8 +1,8 @@
 """Checks a history of reads and writes of one store for linearizability.
 
-Each write that was answered names the revision at which it took effect, and each read the revision whose state it
+Each write that was acknowledged names the revision at which it took effect, and each read the revision whose state it
 shows. So the order of effects is known, and only has to fit: to the conditions of the writes, to the values that were
-read, and to the time, in which an operation takes effect after it began and before it was answered.
+read, and to the time, in which an operation takes effect after it began and before it was acknowledged.
 """
 
 from bisect import bisect_right
@@ -117,7 +117,7 @@ def _wrong_reads(effects: dict[str, list[Write]], reads: Iterable[Read]) -> Iter
 
 
 def _wrong_times(writes: Iterable[Write], reads: Iterable[Read]) -> Iterator[str]:
-    """An operation that began after another was answered must not take effect before it."""
+    """An operation that began after another was acknowledged must not take effect before it."""
     done = [write for write in writes if write.outcome is Outcome.DONE]
     operations: list[Write | Read] = [*done, *reads]
     points = [(op.began_s, 0, op.revision, op) for op in operations]

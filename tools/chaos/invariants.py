@@ -15,7 +15,7 @@ from kajitori.testing.faults import Asked
 from tools.chaos.users import PLAY
 
 MEMORY_S = 180.0
-"""The time for which a loop may act on old data: the delays of requests, back-off and watches add up."""
+"""The time for which a controller may act on old data: the delays of requests, back-off and watches add up."""
 CALM_S = 120.0
 REQUESTS_PER_MINUTE_MAX = 1500
 

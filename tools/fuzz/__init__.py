@@ -2,5 +2,5 @@
 S]`.
 
 `documents` creates objects and damages them, `asking` puts them into requests, `served` is the server with its
-connection in memory, `judging` checks each response, and `__main__` repeats this until the time is over.
+connection in memory, `response_checks` checks each response, and `__main__` repeats this until the time is over.
 """

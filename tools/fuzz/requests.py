@@ -162,7 +162,7 @@ class Asker:
         for document in (*seeds.SENSIBLE, *corpus):
             self._known.setdefault((document["apiVersion"], document["kind"]), []).append(document)
         self._tokens = [""]
-        """Continue tokens from earlier answers."""
+        """Continue tokens from earlier responses."""
 
     def seen(self, body: bytes) -> None:
         """Remember the parts of a response that can be sent back later."""

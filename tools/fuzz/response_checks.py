@@ -35,7 +35,8 @@ BY_DESIGN: tuple[tuple[int, str, str], ...] = (
     ),
     (504, "^Timeout: Too large resource version", "a revision that has not come yet"),
 )
-"""Status, message, and why upstream gives the same response. All other responds with 500 or more are findings."""
+"""Status, message, and why upstream gives the same response. All other responses with status 500 or more are
+findings."""
 
 _MARKS = tuple({MARK.encode(), *(base64.b64encode(b" " * n + MARK.encode())[4:-4] for n in range(3))})
 _LINE = re.compile(rb"[A-Za-z0-9-]+: [^\x00-\x08\x0a-\x1f\x7f]*\Z")

@@ -83,7 +83,7 @@ RULES = (
 
 
 def hostile(chance: random.Random) -> dict[str, Any]:
-    """A definition of a kind Fuzz0 to Fuzz2 whose schema is deep, wide, or full of rules, patterns and defaults."""
+    """A CRD for a kind Fuzz0 to Fuzz2 whose schema is deep, wide, or full of rules, patterns and defaults."""
     number = chance.randrange(3)
     names = {
         "plural": f"fuzz{number}s",

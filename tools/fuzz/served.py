@@ -27,7 +27,7 @@ TIMEOUT_S = 120.0
 @dataclass(frozen=True)
 class Response:
     """The received data. `busy_s` is the CPU time of the event loop, during which no other request is served; `over`
-    tells whether the server closed the connection.
+    reports whether the server closed the connection.
     """
 
     wire: bytes

@@ -54,7 +54,7 @@ class Wait:
 
 
 def took(time_s: float, what: str, usual_s: float) -> None:
-    """Tell of a time that is longer than usual."""
+    """Report a time that is longer than usual."""
     if time_s > usual_s:
         warnings.warn(f"{time_s:.1f} s instead of {usual_s:g}: {what}", Late, stacklevel=4)
 

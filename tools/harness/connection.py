@@ -1,4 +1,4 @@
-"""A client that uses little CPU beside the server under test: HTTP/1.1 over TLS; answers are counted, not decoded."""
+"""A client that uses little CPU beside the server under test: HTTP/1.1 over TLS; responses are counted, not decoded."""
 
 import asyncio
 import ssl
@@ -34,7 +34,7 @@ class Target:
 
 
 class Connection(asyncio.Protocol):
-    """`answered(status, size)` is called for every response, `piece(data)` for the data of a watch."""
+    """`responded(status, size)` is called for every response, `piece(data)` for the data of a watch."""
 
     def __init__(self, responded: Callable[[int, int], None], piece: Callable[[bytes], None] | None = None) -> None:
         self._responded = responded
@@ -79,7 +79,7 @@ class Connection(asyncio.Protocol):
 
 
 class Clients:
-    """Several connections; each sends its next request as soon as the last one is answered."""
+    """Several connections; each sends its next request as soon as the last one has a response."""
 
     def __init__(self, target: Target, count: int) -> None:
         self._target = target

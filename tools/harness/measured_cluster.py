@@ -89,7 +89,7 @@ class Cluster:
 
 @contextmanager
 def running(options: tuple[str, ...]) -> Iterator[tuple[Cluster, dict[str, float]]]:
-    """A new cluster, and for each part the seconds from the start of the command `up` until it was ready."""
+    """A new cluster, and for each component the seconds from the start of the command `up` until it was ready."""
     with tempfile.TemporaryDirectory(prefix="kajitori-bench-") as folder:
         cluster = Cluster(Path(folder) / "data")
         ready = cluster.up(options)

@@ -47,4 +47,4 @@ ACCOUNTS = {
     "ttl-controller": "ttl-controller",
     "volumeattributesclass-protection-controller": "volumeattributesclass-protection-controller",
 }
-"""Maps a loop's name to its account. A loop without an account acts as the process that runs it."""
+"""Maps a controller's name to its account. A controller without an account acts as the process that runs it."""

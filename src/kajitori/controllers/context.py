@@ -33,7 +33,8 @@ class Context:
         self.cache = cache
         self.rng = rng or random.Random()
         self.asked: set[Informer] = set()
-        """Caches that were requested since this set was last cleared: a loop starts when its own caches are full."""
+        """Caches that were requested since this set was last cleared: a controller starts when its own caches are
+        full."""
         self.writes = Writes(client, cache, clock)
         self.metrics = Metrics()
         self.figures = self.metrics  # the released name

@@ -101,7 +101,7 @@ class Loop(Generic[K]):
         raise NotImplementedError
 
     def attach(self) -> None:
-        """Subscribe to the events that wake the loop; called once, before the caches run."""
+        """Subscribe to the events that wake the controller; called once, before the caches run."""
         raise NotImplementedError
 
     def look_again(self) -> None:

@@ -70,9 +70,9 @@ def make_revision(owner: Object, number: int, collisions: int | None, hash_label
 
 
 class History:
-    """The revisions of one loop's owners. Revisions carry their hash in the label `hash_label`.
+    """The revisions of one controller's owners. Revisions carry their hash in the label `hash_label`.
 
-    Revisions whose labels no longer fit the selector are released, unless the loop `keeps_strays`.
+    Revisions whose labels no longer fit the selector are released, unless the controller `keeps_strays`.
     """
 
     def __init__(

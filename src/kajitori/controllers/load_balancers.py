@@ -34,7 +34,7 @@ from kajitori.controllers.endpoints.slices import SERVICE_NAME_LABEL
 from kajitori.controllers.service_fields import annotations_in, is_internal
 
 SERVED = LOAD_BALANCER_CONDITION
-"""The condition of Services that this loop cares for. Its message lists the addresses that it gave."""
+"""The condition of Services that this controller cares for. Its message lists the addresses that it gave."""
 EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
 MACHINES_OWN = {("TCP", 22): "the machine's SSH", ("TCP", 10250): "the kubelet"}
 """Ports that no Service may take from a machine."""
@@ -100,7 +100,7 @@ def ports_of(service: Object) -> list[Port]:
 
 
 def was_served(service: Object) -> bool:
-    """Whether the addresses in the status are those that this loop gave."""
+    """Whether the addresses in the status are those that this controller gave."""
     condition = condition_of(service, SERVED)
     return condition is not None and _listed(load_balancer_addresses(service)) == (
         condition["message"] if condition["status"] == "True" else ""

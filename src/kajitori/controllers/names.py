@@ -117,7 +117,7 @@ _CANONICAL = {alias: name for name, alias in (ALIASES | ABSENT).items() if alias
 
 
 class UnknownController(ValueError):
-    """`--controllers` names an unknown loop; the message is upstream's."""
+    """`--controllers` names an unknown controller; the message is upstream's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +137,7 @@ class Choice:
             canonical = _CANONICAL.get(name, name)
             if canonical not in ALIASES and canonical not in ABSENT and word != "*":
                 raise UnknownController(f'"{name}" is not in the list of known controllers')
-            if canonical not in on | off:  # the first entry for a loop counts
+            if canonical not in on | off:  # the first entry for a controller counts
                 (off if word.startswith("-") else on).add(canonical)
         object.__setattr__(self, "_on", frozenset(on))
         object.__setattr__(self, "_off", frozenset(off))

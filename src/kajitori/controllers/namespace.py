@@ -220,7 +220,7 @@ def is_active(namespace: Object) -> bool:
 
 
 class InEveryNamespace(Controller):
-    """A loop that keeps one object of a fixed name in every namespace that is not being deleted."""
+    """A controller that keeps one object of a fixed name in every namespace that is not being deleted."""
 
     resource: Resource
     wanted_name: str

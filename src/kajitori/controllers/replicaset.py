@@ -209,7 +209,7 @@ def _membership(pod: Object) -> tuple[object, ...]:
 
 
 class ReplicationControllerController(ReplicaSetController):
-    """The same loop, but with a plain map as the selector."""
+    """The same controller, but with a plain map as the selector."""
 
     name = "replication-controller"
     workers = Controller.workers

@@ -127,8 +127,8 @@ class PodClaimController(Controller):
 class ClaimReleaseController(Controller):
     """Keeps the list of pods for which a claim is reserved.
 
-    The scheduler reserves claims for its pods; this loop does so for pods that were bound without a scheduler. When no
-    pod is left, the devices are free for others.
+    The scheduler reserves claims for its pods; this controller does so for pods that were bound without a scheduler.
+    When no pod is left, the devices are free for others.
     """
 
     name = "resource-claim-release-controller"

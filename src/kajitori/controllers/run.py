@@ -26,7 +26,7 @@ Lead = Callable[[Callable[[], Awaitable[None]]], Awaitable[None]]
 
 STARTS = Backoff(initial_s=1.0, max_s=300.0)
 STEADY_S = 600.0
-"""A loop that ran this long before it failed starts again with the shortest back-off."""
+"""A controller that ran this long before it failed starts again with the shortest back-off."""
 LISTED_WITHIN_S = 30.0
 """If a kind cannot be listed, the controllers that need it wait; the others start after this time at the latest."""
 
@@ -112,7 +112,8 @@ class ControllerManager:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _keep(self, controller: Loop[Any], *, again: bool) -> None:
-        """Run one loop, and restart it whenever it ends. `again`: it ran before, and another process has led since."""
+        """Run one controller, and restart it whenever it ends. `again`: it ran before, and another process has led
+        since."""
         name, failures = controller.name, 0
         ACTING.set(ACCOUNTS.get(name, ""))
         waits = sorted(i.resource.qualified_name for i in self._needed[name] if not i.has_synced)

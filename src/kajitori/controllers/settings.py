@@ -62,7 +62,8 @@ class Settings:
     eviction_rates: EvictionRates = field(default_factory=EvictionRates)
     autoscaling: AutoscalingSettings = field(default_factory=AutoscalingSettings)
     workers: Mapping[str, int] = field(default_factory=dict)
-    """The number of objects that a loop, by its name, works on at a time; the default is the loop's own number."""
+    """The number of objects that a controller, by its name, works on at a time; the default is the controller's own
+    number."""
     endpoints_per_slice: int = 100
     mirrored_addresses: int = 1000
     """Addresses for each port, from Endpoints that users write. They make one slice; further ones are left out."""

@@ -20,7 +20,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.numbers import unsigned
 
-# After this time the watch is late or broken. The loop continues, and a conflict or an existing name prevents
+# After this time the watch is late or broken. The controller continues, and a conflict or an existing name prevents
 # duplicates.
 CACHE_WAIT_MAX_S = 10.0
 # Nothing else prevents duplicates of objects with generated names, so these get five minutes, as upstream's do.

@@ -1,4 +1,4 @@
-"""Rules in definitions must compile, be affordable, and use `oldSelf` only where it is known."""
+"""Rules in CRDs must compile, be affordable, and use `oldSelf` only where it is known."""
 
 import pytest
 

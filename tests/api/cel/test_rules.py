@@ -226,7 +226,7 @@ def test_errors_in_kind_are_not_ratcheted() -> None:
 
 
 def test_compiled_rules_are_freed_with_their_last_reference() -> None:
-    """A definition may have twenty thousand rules. As cyclic garbage they would stay in memory for minutes."""
+    """A CRD may have twenty thousand rules. As cyclic garbage they would stay in memory for minutes."""
     rule = {"rule": "self.l.all(x, x > self.a) && self.s.matches('^a') && {'a': 1}['a'] == 1"}
     spec = {"a": {"type": "integer"}, "s": {"type": "string"}, "l": {"type": "array", "items": {"type": "integer"}}}
     schema = {

@@ -1,4 +1,4 @@
-"""Whole definitions of custom resources, and what may change once they are established."""
+"""Whole CRDs, and what may change once they are established."""
 
 from copy import deepcopy
 

@@ -14,7 +14,7 @@ SCHEMA = {
 
 
 def messages(version: dict[str, Any], **spec: Any) -> list[str]:
-    """Errors of a definition with two versions. `version` is added to the second."""
+    """Errors of a CRD with two versions. `version` is added to the second."""
 
     def one(name: str, **more: Any) -> dict[str, Any]:
         schema = SCHEMA | {"description": name}  # values that all versions share are checked only once
@@ -80,7 +80,7 @@ def test_additional_properties_beside_properties_must_be_true(additional: Any, r
 
 
 def of_field(field, **spec):
-    """Errors of a definition with a single field `s`."""
+    """Errors of a CRD with a single field `s`."""
     schema = {"type": "object", "properties": {"s": field}}
     versions = [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}]
     names = {"plural": "bars", "singular": "bar", "kind": "Bar", "listKind": "BarList"}
@@ -190,7 +190,7 @@ def test_field_in_a_root_junctor_must_be_in_the_properties():
 
 
 def schema_messages(spec: dict[str, Any], **root: Any) -> list[str]:
-    """Errors of a definition whose spec has this schema."""
+    """Errors of a CRD whose spec has this schema."""
     schema = {"type": "object", "properties": {"spec": spec, "status": {"type": "object"}}, **root}
     found = messages({}, versions=[{"name": "v1", "storage": True, "schema": {"openAPIV3Schema": schema}}])
     return [message.removeprefix("spec.validation.openAPIV3Schema.") for message in found]

@@ -214,7 +214,7 @@ def test_overhead_adds_no_limit_to_an_unlimited_resource() -> None:
 
 
 def test_pod_past_its_grace_period_is_not_charged() -> None:
-    """Its node may be lost, and the quota must have room for a replacement."""
+    """Its node may be lost, and the quota must have capacity for a replacement."""
     world = World({"pods": "1"})
     began_s = world.clock.now()
 

@@ -1,4 +1,4 @@
-"""Answers that webhooks may give, and the messages for invalid ones."""
+"""Responses that webhooks may give, and the messages for invalid ones."""
 
 import base64
 

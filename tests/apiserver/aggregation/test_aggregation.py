@@ -50,7 +50,8 @@ WHERE = {"name": "sample-api", "namespace": "wardle"}
 
 
 class Behind:
-    """The aggregated server. `requests` are those that it received; `reject` makes it respond 500 to everything."""
+    """The aggregated server. `requests` are those that it received; `reject` makes it respond with 500 to
+    everything."""
 
     def __init__(self, keys: pki_files.Pki, folder: Path) -> None:
         clock = SystemClock()

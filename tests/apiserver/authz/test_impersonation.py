@@ -18,7 +18,7 @@ KNOWN = "authentication.k8s.io"
 
 
 class Allows:
-    """Allows what is listed, as `verb group/resource[/subresource] [namespace/]name`; records the questions."""
+    """Allows what is listed, as `verb group/resource[/subresource] [namespace/]name`; records the queries."""
 
     def __init__(self, *allowed: str) -> None:
         self._allowed = allowed

@@ -1,4 +1,4 @@
-"""Definitions that come with the cluster: the Gateway API's."""
+"""CRDs that come with the cluster: the Gateway API's."""
 
 import asyncio
 import copy

@@ -1,4 +1,4 @@
-"""/openapi over HTTP: the form and the document that a client gets, and answers to a client that has a copy."""
+"""/openapi over HTTP: the form and the document that a client gets, and responses to a client that has a copy."""
 
 import orjson
 import pytest

@@ -65,7 +65,7 @@ class World:
         self.latest_s[label] = max(self.latest_s.get(label, 0.0), self.clock.monotonic() - began_s)
 
     async def client(self, asked, takes_s=0.1):
-        """Sends the next request as soon as the last was answered or rejected, whatever the response."""
+        """Sends the next request as soon as the last was served or rejected, whatever the response."""
         while True:
             await self.request(asked, takes_s)
             await self.clock.sleep(0.05)

@@ -1,4 +1,4 @@
-"""Arbitrary bytes, split at arbitrary places, are sent to the HTTP protocol. They lead to a 4xx respond with a Status,
+"""Arbitrary bytes, split at arbitrary places, are sent to the HTTP protocol. They lead to a 4xx response with a Status,
 a clean close, or a wait for more; never to an exception, and never to more memory than the limits allow."""
 
 import asyncio
@@ -154,7 +154,7 @@ def test_where_a_request_is_split_does_not_matter(body, cuts):
 
 
 def responds(wire):
-    """The status and body of each complete answer."""
+    """The status and body of each complete response."""
     while wire:
         head, _, wire = wire.partition(b"\r\n\r\n")
         lines = head.decode("latin-1").split("\r\n")

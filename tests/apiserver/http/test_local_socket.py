@@ -1,4 +1,4 @@
-"""The API server's Unix socket: only its owner reaches it, and it answers as the port does."""
+"""The API server's Unix socket: only its owner reaches it, and it responds as the port does."""
 
 import asyncio
 import stat

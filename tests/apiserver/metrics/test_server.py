@@ -1,4 +1,4 @@
-"""ServerMetrics of the server's parts, under upstream's names and labels."""
+"""Metrics of the server's components, under upstream's names and labels."""
 
 import asyncio
 import re

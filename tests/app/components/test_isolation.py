@@ -1,4 +1,4 @@
-"""A part of the node's network that fails does not affect other parts."""
+"""A component of the node's network that fails does not affect other components."""
 
 import asyncio
 import itertools

@@ -46,7 +46,7 @@ def test_a_heartbeat_of_an_earlier_run_does_not_count() -> None:
 
 
 def test_every_network_service_runs_on_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A part that was not started by `Parts.keep` would end the kubelet when it fails."""
+    """A component that was not started by `Components.keep` would end the kubelet when it fails."""
 
     async def scenario() -> None:
         monkeypatch.setattr("kajitori.app.components.node.client_of", lambda *_: None)

@@ -1,4 +1,4 @@
-"""The autoscaler: sizes from metrics, the speed of changes, and its loop."""
+"""The autoscaler: sizes from metrics, the speed of changes, and its controller."""
 
 from typing import Any
 

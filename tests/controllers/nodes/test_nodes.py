@@ -308,7 +308,7 @@ ZONES = {"topology.kubernetes.io/region": "r", "topology.kubernetes.io/zone": "a
 
 
 def evicted(loops: Any) -> int:
-    """The number of nodes whose pods have been told to leave."""
+    """The number of nodes whose pods have been evicted."""
     return sum("NoExecute" in str(node["spec"].get("taints")) for node in loops.api.all(NODE))
 
 

@@ -1,4 +1,4 @@
-"""Pods in slices of systemd: their names, and what systemd is told. `busctl` is a script that writes down its words."""
+"""Pods in slices of systemd: their names, and the calls to systemd. `busctl` is a script that records its arguments."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""Resizes that have to wait for room on the node, and the order in which they get it."""
+"""Resizes that have to wait for capacity on the node, and the order in which they get it."""
 
 import asyncio
 

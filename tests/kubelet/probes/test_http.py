@@ -11,7 +11,7 @@ from kajitori.kubelet.probes.prober import Ticker
 
 
 def served(responses, ask):
-    """Run `ask(port)` against a server that answers each path with the given bytes. Returns its result, and the
+    """Run `ask(port)` against a server that responds to each path with the given bytes. Returns its result, and the
     requests."""
     heads = []
 
@@ -112,7 +112,8 @@ def hook(port, scheme):
 
 @pytest.mark.parametrize("scheme", ["HTTP", "HTTPS"])
 def test_hook_accepts_any_status_code(scheme):
-    """A server of plain HTTP that is asked for HTTPS answers in the middle of the greeting, and is asked again."""
+    """A server of plain HTTP that is asked for HTTPS responds in the middle of the TLS handshake, and is asked
+    again."""
     response = b"HTTP/1.1 404 Not Found\r\n\r\n"
 
     async def serve(reader, writer):

@@ -1,4 +1,4 @@
-"""Logged questions, in CoreDNS's format."""
+"""Logged queries, in CoreDNS's format."""
 
 import asyncio
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Whatever users write into Services and slices, every question has an answer."""
+"""Whatever users write into Services and slices, every query has a response."""
 
 import random
 from collections.abc import Iterable

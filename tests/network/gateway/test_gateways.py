@@ -1,4 +1,4 @@
-"""What Gateways and ListenerSets are told about their listeners, addresses and conflicts."""
+"""What Gateways and ListenerSets report about their listeners, addresses and conflicts."""
 
 from ipaddress import IPv6Network
 from typing import Any

@@ -1,4 +1,4 @@
-"""BackendTLSPolicies: pods that are asked over TLS, and what the owners of bad policies are told."""
+"""BackendTLSPolicies: pods that are asked over TLS, and the status of invalid policies."""
 
 from dataclasses import replace
 from typing import Any

@@ -1,4 +1,4 @@
-"""Which requests of a Gateway go where, and what the owners of routes are told."""
+"""Which requests of a Gateway go where, and the status of routes."""
 
 from typing import Any
 

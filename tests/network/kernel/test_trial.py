@@ -1,4 +1,4 @@
-"""Which parts of a table are rejected is found in few questions."""
+"""The rejected parts of a table are found in few trials."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""Every node tells the others by which address its machine is reached, and follows changes."""
+"""Every node publishes the address at which its machine is reached, and follows changes."""
 
 import asyncio
 from collections.abc import Collection

@@ -1,4 +1,4 @@
-"""A live node that does not answer is told with the remedy, and forgotten when it responds again."""
+"""A live node that does not respond is reported with the fix, and forgotten when it responds again."""
 
 import asyncio
 from typing import Any

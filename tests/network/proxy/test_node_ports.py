@@ -1,4 +1,4 @@
-"""The addresses of a node on which node ports answer."""
+"""The addresses of a node on which node ports are served."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Answers to requests for names that do not exist, for every kind and subresource: a table for `permissions.txt`.
+"""Responses to requests for names that do not exist, for every kind and subresource: a table for `permissions.txt`.
 
 Two users send each request. Each has all RBAC permissions but one: the first user may not `create`. The first status
 code of each pair is the first user's.

@@ -1,7 +1,7 @@
 """A control plane whose disk fills up. Run it in its own mount namespace, with the arguments FOLDER PORT.
 
 It prints "kept" if the API named the full disk, continued to serve reads, and had every acknowledged write when there
-was room again.
+was free space again.
 """
 
 import subprocess

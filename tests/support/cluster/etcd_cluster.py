@@ -50,7 +50,7 @@ class EtcdCluster:
             process.wait()
 
     def wait(self, query: str = "") -> None:
-        """Wait until etcd answers a consistent read."""
+        """Wait until etcd serves a consistent read."""
         asyncio.run(self._respond(self.url + query))
 
     async def _respond(self, url: str) -> None:

@@ -203,7 +203,7 @@ class Node:
         return int(head.split()[1]), unchunked(body) if b"chunked" in head else body
 
     def check(self) -> None:
-        """Fail the test if a part has failed."""
+        """Fail the test if a component has failed."""
         for task in self._tasks:
             if task.done():
                 task.result()

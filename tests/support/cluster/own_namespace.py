@@ -18,7 +18,7 @@ def container(script: str = "exec sleep 1000", name: str = "main", **fields: Any
 
 
 def http_server(response: str = "os.hostname()", port: int = 8080) -> str:
-    """A script for a server that answers every request with a JavaScript expression, which may use `request`."""
+    """A script for a server that responds to every request with a JavaScript expression, which may use `request`."""
     code = f"require('http').createServer((request, r) => r.end({response})).listen({port})"
     return f"exec node -e \"const os = require('os'); {code}\""
 

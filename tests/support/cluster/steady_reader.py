@@ -3,8 +3,8 @@
     python steady_reader.py HOST PATH ADDRESS...
 
 Each address has two clients: one keeps its connection, the other makes a new one for each request. The output is a JSON
-document with the number of responses and the description of each failure, by address, and the longest time that an
-answer took.
+document with the number of responses and the description of each failure, by address, and the longest time that a
+response took.
 """
 
 import http.client

@@ -62,7 +62,7 @@ class Web:
         return self.first.kubectl("exec", pod, "--", "sh", "-c", script, check=False).strip()
 
     def ask(self, pod: str, *targets: str, times: int = 1, limit_s: int = 30) -> dict[str, set[str]]:
-        """Returns for each address and port who answers a pod there, and which client that server sees."""
+        """Returns for each address and port who responds to a pod there, and which client that server sees."""
         request = f"printf 'GET /cgi-bin/who HTTP/1.0\\r\\n\\r\\n' | nc -w {limit_s} $target 2>/dev/null | tail -n 1"
         pairs = " ".join(f"'{target.replace(':', ' ')}'" for target in targets)
         loop = f'for target in {pairs}; do for i in $(seq {times}); do echo "$target $({request})"; done; done'

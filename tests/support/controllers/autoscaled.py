@@ -62,7 +62,7 @@ class Adapters:
         self.load_m = 0
         """The load that all pods share, in thousandths of a core; without one, each pod uses `usage`."""
         self.responses: dict[str, Any] = {}
-        """Answers of adapters by path."""
+        """Responses of adapters by path."""
         self.asked: list[tuple[str, dict[str, list[str]]]] = []
         raw, get, update = self.api.raw, self.api.get, self.api.update
 

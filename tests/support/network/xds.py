@@ -18,7 +18,7 @@ def of(resources: EnvoyResources) -> Feed:
 
 
 async def exchange(agent: DeltaStream, *, rejects: Sequence[str] = (), kind: str = "") -> list[str]:
-    """Answer as Envoy does until nothing more comes: what came, such as "+Cluster one". `kind` narrows `rejects`."""
+    """Respond as Envoy does until nothing more comes: what came, such as "+Cluster one". `kind` narrows `rejects`."""
     found = []
     with contextlib.suppress(TimeoutError):
         while True:

@@ -55,7 +55,7 @@ FAULTS = (
 
 @dataclass(slots=True)
 class Responses:
-    """The times at which the client's writes were answered."""
+    """The times at which the client's writes were acknowledged."""
 
     times_s: list[float] = field(default_factory=list)
 
@@ -75,7 +75,7 @@ def measure_failover(rounds: int) -> Iterator[Measurement]:
 
 
 def measure(lab: "Laboratory", rounds: int) -> Iterator[Measurement]:
-    """Figures of a laboratory whose machines a1, a2 and a3 are servers, and a4 is a worker."""
+    """Metrics of a laboratory whose machines a1, a2 and a3 are servers, and a4 is a worker."""
     worker = lab["a4"]
     worker.run("tee", _KUBECONFIG, stdin=lab["a1"].run("cat", f"{_DATA}/kubeconfig").stdout)
     command = worker.command(

@@ -186,7 +186,7 @@ async def measure(sizes: Sequence[int]) -> list[Costs]:
 
 
 def _costs(size: int, rounds: Sequence[tuple[float, ...]]) -> Costs:
-    """The lowest value of each figure. An event's cost is the difference between updates with and without watches."""
+    """The lowest value of each metric. An event's cost is the difference between updates with and without watches."""
     create_us, update_us, delete_us, watched_us, get_us, wait_ms, reported = map(min, zip(*rounds, strict=True))
     return Costs(size, create_us, update_us, delete_us, (watched_us - update_us) / reported, get_us, wait_ms)
 

@@ -1,7 +1,7 @@
-"""Measures how many requests a Kubernetes API server responds, for any server: `./run bench --server URL --token T`.
+"""Measures how many requests a Kubernetes API server serves, for any server: `./run bench --server URL --token T`.
 
 Without a server, this starts its own: TLS, RBAC, every admission plugin, and SQLite that syncs each commit. The load
-runs on the same machine, so compare figures only within one run.
+runs on the same machine, so compare results only within one run.
 """
 
 import asyncio

@@ -32,11 +32,11 @@ from tools.benchmarks.apiserver.writes import NAMESPACE, running
 _TICK_S = 0.001
 _PROTOBUF = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
 _FIELDS = 150
-"""Fields in a definition's schema, each with a description: about 20 kB, as in widely used operators."""
+"""Fields in a CRD's schema, each with a description: about 20 kB, as in widely used operators."""
 
 
 def definition(number: int, revision: int = 0) -> Object:
-    """The definition with this number. Ten definitions share a group."""
+    """The CRD with this number. Ten CRDs share a group."""
     group, plural = f"g{number // 10}.example.com", f"things{number}"
     text = f"What this field is for, told at some length, as people do; revision {revision}."
     field: Object = {"type": "object", "description": text, "properties": {"value": {"type": "string"}}}
@@ -98,7 +98,7 @@ async def _update(server: ApiServer, document: Object) -> None:
 
 
 async def _define(server: ApiServer, numbers: Iterable[int], revision: int = 0) -> None:
-    """Create or update definitions; returns when all are served."""
+    """Create or update CRDs; returns when all are served."""
     for number in numbers:
         document = definition(number, revision)
         if revision:

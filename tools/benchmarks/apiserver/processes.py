@@ -3,7 +3,7 @@
     ./run bench processes [--count N] [--rounds N] [--connections N]
 
 Two parts of a request do not shrink with more workers: the work of the main process, and the work that every worker
-repeats for a write, to apply it to its cache. The second is measured in a worker that gets no requests. Each figure is
+repeats for a write, to apply it to its cache. The second is measured in a worker that gets no requests. Each result is
 the median of the rounds. The load runs on the same machine.
 """
 

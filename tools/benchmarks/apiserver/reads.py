@@ -48,7 +48,7 @@ class _Discard(asyncio.Transport):
 
 
 class _Server:
-    """The parts of a server that a connection uses."""
+    """The components of a server that a connection uses."""
 
     draining = False
     user_headers: tuple[str, ...] = ("impersonate-",)

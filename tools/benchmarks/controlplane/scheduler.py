@@ -1,7 +1,7 @@
 """Measures how many pods per second the scheduler decides, in this process and without a server: `python -m
 bench.controlplane.scheduler`.
 
-Each pod is parsed, decided and put on its node, as in a real cluster. Upstream's own scheduler_perf figures are shown
+Each pod is parsed, decided and put on its node, as in a real cluster. Upstream's own scheduler_perf results are shown
 for comparison of the order of magnitude: they include its API server, ours do not.
 """
 

@@ -70,7 +70,7 @@ def _wait(url: str, program: subprocess.Popen[bytes]) -> None:
 
 
 def _envtest_start_s(assets: Path) -> float:
-    """The time until both programs answer, started as envtest starts them."""
+    """The time until both programs respond, started as envtest starts them."""
     with tempfile.TemporaryDirectory() as folder:
         key, certificate = Path(folder) / "sa.key", Path(folder) / "sa.crt"
         request = ("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=x", "-days", "1")

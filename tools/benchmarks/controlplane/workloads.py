@@ -100,7 +100,7 @@ class Cluster:
         await create(self.client, BENCH, resource, specs)
 
     async def until(self, holds: Callable[[], bool]) -> None:
-        while not holds():  # noqa: ASYNC110 - watching each pod would cost more than a look now and then
+        while not holds():  # noqa: ASYNC110 - watching each pod would cost more than polling
             await asyncio.sleep(LOOK_EVERY_S)
 
     async def until_gone(self, resource: Resource, count: int, deed: Awaitable[object]) -> None:

@@ -1,9 +1,9 @@
 """Short TCP connections, each of which a node has to send to an endpoint. Only the standard library, so that each try
 starts at once.
 
-    serve                          answer each connection on port 7000 with the address that it came to
+    serve                          reply to each connection on port 7000 with the address that it came to
     ask ADDRESS COUNT              open this many connections one after the other; print the median in microseconds
-    watch                          for each address on the input, print when another endpoint answers there
+    watch                          for each address on the input, print when another endpoint responds there
 """
 
 import socket

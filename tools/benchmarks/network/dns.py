@@ -1,4 +1,4 @@
-"""Questions about Services that a DNS server answers in a second, and how long 99 of 100 take at a steady pace.
+"""Queries per second that a DNS server serves for Services, and the 99th percentile latency at a steady rate.
 
     ./run bench names [--coredns PROGRAM] [--unbound PROGRAM] [--dnsperf PROGRAM]
 
@@ -33,7 +33,7 @@ ADDRESS = "127.0.0.1"
 SERVICES = 1000
 SECONDS = 5
 PACE = 5000
-"""Queries per second for the second figure: all of the DNS servers keep up with it."""
+"""Queries per second for the second metric: all of the DNS servers keep up with it."""
 
 
 async def own_server(kubeconfig: Path, port: int) -> None:
@@ -92,7 +92,7 @@ def rate_of(output: str) -> float:
 
 
 def late_ms(output: str) -> float:
-    """The time within which 99 of 100 questions were answered, from the lines `> NOERROR NAME TYPE SECONDS`."""
+    """The 99th percentile latency of the queries, from the lines `> NOERROR NAME TYPE SECONDS`."""
     took = sorted(float(line.split()[-1]) for line in output.splitlines() if line.startswith("> "))
     return took[len(took) * 99 // 100] * 1e3
 

@@ -2,7 +2,7 @@
 
     ./run bench ingress [--nginx PROGRAM] [--wrk PROGRAM]
 
-Needs root, and Debian's packages nginx and wrk. All runs in a network namespace of its own. nginx also answers behind
+Needs root, and Debian's packages nginx and wrk. All runs in a network namespace of its own. nginx also responds behind
 both. Both ways in write an access log. An Envoy with the shortest configuration, which writes none, shows what Envoy
 itself takes.
 """

@@ -1,7 +1,7 @@
 """Throughput and delay between pods of different machines, beside what the bare link gives the machines themselves.
 
-Three network namespaces stand for the machines: two on one link, one behind a router. In each, the real parts of a node
-make routes, the tunnel and the rules of Services.
+Three network namespaces stand for the machines: two on one link, one behind a router. In each, the real components of a
+node make routes, the tunnel and the rules of Services.
 """
 
 import asyncio
@@ -145,7 +145,7 @@ def add_pod(machine: Machine, home: Path) -> None:
         if time.monotonic() > deadline_s:
             sys.exit(f"bench: no pod network on {machine.name} after {READY_S:.0f} s")
         time.sleep(0.1)
-    time.sleep(3)  # the agent looks at most every two seconds, and the MTU may follow the routes
+    time.sleep(3)  # the agent checks at most every two seconds, and the MTU may follow the routes
     mtu = json.loads(conflist.read_text())["plugins"][0]["mtu"]
     inside, own = f"ip -n {machine.pod_netns}", f"ip -n {machine.netns}"
     sh(f"ip netns add {machine.pod_netns} && {inside} link set lo up")

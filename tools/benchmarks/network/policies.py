@@ -2,7 +2,7 @@
 measures how long a node works on the change when 10,000 pods get other labels.
 
 `./run bench policies` (needs root) leads two pods in namespaces of their own through a node's table, and prints the
-time of a question and its response over UDP, the least of many. Every policy selects the server, and only the last one
+time of a request and its response over UDP, the least of many. Every policy selects the server, and only the last one
 allows the client.
 
 At last it measures the search for policies that `nft` rejects, as a node makes it when a change is rejected.

@@ -81,7 +81,7 @@ def create(cluster: Cluster, numbers: range) -> list[str]:
 
 
 async def own_proxy(kubeconfig: Path) -> None:
-    """The parts of a node's agent that concern Services."""
+    """The components of a node's agent that concern Services."""
     clock = SystemClock()
     client = HttpClient(read_kubeconfig(kubeconfig), clock)
     cache, kernel = Cache(client, clock), KernelChanges(clock)

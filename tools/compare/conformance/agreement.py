@@ -4,7 +4,7 @@
 
 PROGRAM replays recorded requests against a server (`PROGRAM --server URL --token T --show N FILE`) and ends with a line
 `name: N cases; status S %, reason R %, causes C %, everything E %`. The program and the recordings are not part of this
-repository. Only this command may write the metrics, never a person. It runs its own control plane in a temporary
+repository. Only this command may write these numbers, never a person. It runs its own control plane in a temporary
 folder.
 """
 

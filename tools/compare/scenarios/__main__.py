@@ -164,7 +164,7 @@ def read_scenarios(part_of_name: str) -> list[Object]:
 
 
 async def report_all(scenarios: list[Object], sides: list[Side], arguments: argparse.Namespace) -> list[int]:
-    """Tell the scenarios that may share the nodes together, then the others (`alone`) one by one."""
+    """Run the scenarios that may share the nodes together, then the others (`alone`) one by one."""
     free = asyncio.Semaphore(arguments.at_once)
 
     async def report_one(scenario: Object) -> int:

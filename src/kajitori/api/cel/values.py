@@ -233,7 +233,7 @@ def checked_uint(value: int) -> UInt:
 
 
 def bounded(items: int) -> None:
-    """Rejects to make a list or map of that many items."""
+    """Raises an error if a list or map would have too many items."""
     if items > ELEMENTS_MAX:
         raise CostExceeded
 

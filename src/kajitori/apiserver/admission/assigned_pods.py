@@ -39,7 +39,7 @@ class PodTopologyLabels(Plugin):
 
 
 class PodResizeValidator(Plugin):
-    """Rejects to resize a pod beyond what its node can allocate to pods (KEP-1287)."""
+    """Rejects the resize of a pod beyond what its node can allocate to pods (KEP-1287)."""
 
     kinds = frozenset((PODS,))
     ignores_status = True

@@ -61,7 +61,7 @@ def _settings(options: ComponentOptions) -> tuple[ControllersSettings, tuple[str
 
 
 def _acts(options: ComponentOptions) -> bool:
-    """Whether each loop acts under its own identity. In our own cluster the process itself has no further
+    """Whether each controller acts under its own identity. In our own cluster the process itself has no further
     permissions."""
     return not options.elsewhere or Flags(options.controllers).flag("use-service-account-credentials", False)
 

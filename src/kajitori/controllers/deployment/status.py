@@ -54,7 +54,7 @@ def counters(deployment: Object, rollout: Rollout) -> Object:
         "unavailableReplicas": max(0, total_replicas(every) - available),
     }
     status: Object = {key: count for key, count in counts.items() if count}
-    # A ReplicaSet that its loop has seen may lack the count if an older release counted it; then no sum is known.
+    # A ReplicaSet that its controller has seen may lack the count if an older release counted it; then no sum is known.
     seen = [rs["status"] for rs in every if (rs.get("status") or {}).get("observedGeneration")]
     if all("terminatingReplicas" in of_one for of_one in seen):
         status["terminatingReplicas"] = _sum(every, "terminatingReplicas")

@@ -54,7 +54,7 @@ class Ranges:
 
 
 class NodeIpamController(Controller):
-    """This loop has one worker, so that two nodes cannot get the same network."""
+    """This controller has one worker, so that two nodes cannot get the same network."""
 
     name = "node-ipam-controller"
     workers = 1

@@ -156,7 +156,7 @@ class ClaimBinder(Controller):
             await self._bind(claim, volume)
             return
         if names_no_class(claim) and (default := default_class(self.classes.list(), OF_STORAGE)):
-            # The claim is older than the default class (KEP-3333). This change wakes the loop again.
+            # The claim is older than the default class (KEP-3333). This change wakes the controller again.
             await self.writes.patch(PERSISTENT_VOLUME_CLAIM, claim, {"spec": {"storageClassName": default}})
             return
         if not class_of(claim):

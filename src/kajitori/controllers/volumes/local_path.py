@@ -26,7 +26,7 @@ from kajitori.controllers.volumes.local_path_volume import make_volume, share_ma
 from kajitori.controllers.volumes.matching import class_of, requested, selected_node, waits_for_consumer
 from kajitori.controllers.volumes.snapshot_catalog import SnapshotCatalog
 
-# The keys of this loop: a claim has its own key, a volume one in a namespace that no claim can have.
+# The keys of this controller: a claim has its own key, a volume one in a namespace that no claim can have.
 VOLUMES = "//volumes"
 BY_HOST = "node that has the directory"
 

@@ -79,7 +79,7 @@ class VolumeController(Controller):
         return claim if uid_of(claim) == ref["uid"] else None
 
     async def _give_back(self, volume: Object) -> float | None:
-        """The claim chose another volume: undo a binding that this loop made, but keep a user's reservation."""
+        """The claim chose another volume: undo a binding that this controller made, but keep a user's reservation."""
         if annotations_of(volume).get(BOUND_BY_CONTROLLER) and not annotations_of(volume).get(
             PROVISIONED_BY_ANNOTATION
         ):
@@ -119,7 +119,7 @@ class VolumeController(Controller):
         return None
 
     async def _recycle(self, volume: Object) -> float | None:
-        """Wipe the volume with a pod; each event of that pod wakes this loop."""
+        """Wipe the volume with a pod; each event of that pod wakes this controller."""
         pod, wait_s = (
             self.pods.get(recycler_key(volume)),
             self._again_s.get(name_of(volume), 0) - self.clock.monotonic(),

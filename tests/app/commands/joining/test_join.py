@@ -35,7 +35,7 @@ TOKEN = User("system:bootstrap:abcdef", ("system:bootstrappers", GROUP, "system:
 
 
 def at_a_server(folder: Path, scenario: Callable[[Secured, Client], Awaitable[None]]) -> None:
-    """Tell the scenario to a whole API server; its client has the permissions of a token."""
+    """Run the scenario against a whole API server; its client has the permissions of a token."""
     published = JoiningFacts(
         reached_at=SERVER,
         ca=b"",
@@ -182,7 +182,7 @@ def test_joined_server_continues_without_a_lost_second_address(tmp_path: Path, m
 def test_a_joined_node_keeps_its_second_address_whatever_the_order(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each change of it starts the node's parts again."""
+    """Each change of it starts the node's components again."""
     both = ("--cluster-cidr=10.1.0.0/16,fd00:1::/56",)
     record = ClusterRecord(joined_as="worker", second_machine_ip="fd00::7", controllers=both, control_plane=False)
     write_servers(Layout(tmp_path).servers, ("127.0.0.1:6443",))

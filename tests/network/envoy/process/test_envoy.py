@@ -55,7 +55,7 @@ def test_an_envoy_serves_until_one_with_other_settings_is_ready(tmp_path: Path) 
     async def scenario(first: Envoy, second: Envoy, port: int) -> None:
         starting = asyncio.ensure_future(second.start())
         while not starting.done():
-            _, writer = await asyncio.open_connection("127.0.0.1", port)  # rejected if nobody listened
+            _, writer = await asyncio.open_connection("127.0.0.1", port)  # fails if nobody listens
             writer.close()
             await asyncio.sleep(0.001)
         await starting

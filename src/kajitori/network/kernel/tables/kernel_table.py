@@ -20,7 +20,7 @@ COMPARE_SHARE = 0.02
 """The share of the time that comparisons may take: a small table is compared as a whole after every change in the
 kernel, a large one more rarely."""
 RETIRE_AFTER_S = 1.0
-"""Until 6.2 the kernel notices only after a while that no map leads to a chain any more, and rejects to delete it."""
+"""Until 6.2 the kernel notices only after a while that no map leads to a chain any more, and rejects its deletion."""
 
 AFTER_REPAIR_S = 10.0
 """The least time between the repair of a table that lacked a part and the next comparison as a whole."""
