@@ -40,7 +40,7 @@ def viewer(cluster):
 
 @pytest.fixture(scope="module")
 def browser():
-    """Playwright keeps an event loop running in this thread, which other modules' `asyncio.run` would reject."""
+    """Playwright keeps an event loop running in this thread, which would make `asyncio.run` fail in other modules."""
     if not (shutil.which("chromium") and shutil.which("npm")):
         pytest.skip("the browser tests need chromium and npm, which `./run setup` installs as root")
     expect.set_options(timeout=WAIT_MS)

@@ -1,7 +1,7 @@
 """Errors from changing the host's network.
 
 NetworkError
-  CommandFailed      `ip`, `nft` or another tool rejected; carries its message
+  CommandFailed      `ip`, `nft` or another tool failed; carries its message
   CommandMissing     the tool is not installed
   AddressTaken       something else listens where we must
 """

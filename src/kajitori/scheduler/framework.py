@@ -218,7 +218,8 @@ def scaled(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """`node` is empty when no node is feasible; `message` then says why, and `plugins` names those that rejected."""
+    """`node` is empty when no node is feasible; `message` then says why, and `plugins` names those that rejected the
+    pod."""
 
     node: str = ""
     message: str = ""
@@ -289,7 +290,7 @@ class Reserve(Plugin):
         raise NotImplementedError
 
     def unreserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
-        """Called when the pod does not come to that node after all, and when `reserve` rejected."""
+        """Called when the pod does not come to that node after all, and when `reserve` rejected it."""
         raise NotImplementedError
 
 

@@ -75,7 +75,7 @@ def evaluation(asked: Object, obj: Object | None, old: Object | None, uid: str, 
 
 
 def read_response(body: bytes, uid: str, version: str, *, mutating: bool) -> Object:
-    """The `response` of an AdmissionReview. Raises BadAnswer."""
+    """The `response` of an AdmissionReview. Raises BadResponse."""
     try:
         review = read_review(body, version)
     except Unreadable as error:

@@ -2,7 +2,7 @@
 
 A constrained mode needs two permissions: to make this request while impersonating (`impersonate-on:<mode>:<verb>`), and
 to impersonate that user (`impersonate:<mode>`). The applicable modes are tried in order, the unconstrained one last. If
-all reject, the error is that of the first.
+all reject the request, the error is that of the first.
 """
 
 import re

@@ -30,7 +30,7 @@ class RestHooks:
     `settle` runs before validation, on a new or changed object, for rules that depend on the cluster. It may change
     the object and raise a StatusError.
     `before_*` run after admission and before the store, may change the (new) object, and may raise a StatusError.
-    When the store then rejects, `rollback` gets the object so that reservations can be returned.
+    When the store then rejects the write, `rollback` gets the object so that reservations can be returned.
     `after_*` run once the write is durable, on this server only: what all servers must see uses `Objects.subscribe`.
     """
 

@@ -96,7 +96,7 @@ LONG_SUBRESOURCES = frozenset(("attach", "exec", "log", "portforward", "proxy"))
 
 
 def is_long_running(info: RequestInfo) -> bool:
-    """Whether its response may take as long as it likes, be it a rejection."""
+    """Whether its response may take as long as it likes, even if it is a rejection."""
     return info.verb == "watch" or (bool(info.resource) and info.subresource in LONG_SUBRESOURCES)
 
 

@@ -133,7 +133,7 @@ class AdmissionRequest:
 
 
 class AdmissionPlugin(Protocol):
-    """Either half may do nothing. Both raise a StatusError (usually Forbidden) to reject."""
+    """Either half may do nothing. Both raise a StatusError (usually Forbidden) to reject the request."""
 
     async def mutate(self, request: AdmissionRequest) -> None: ...
 

@@ -1,4 +1,4 @@
-"""Logs, commands and resource usage of simulated pods, as their rules say: what a kubelet would respond."""
+"""Logs, commands and resource usage of simulated pods, as their rules say: what a kubelet would return."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

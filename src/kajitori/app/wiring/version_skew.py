@@ -30,7 +30,7 @@ Check = Callable[[Client, str], Awaitable[None]]
 
 
 async def _version_of(client: Client) -> str:
-    """The server's version; "" if it does not report one, which is no reason to reject."""
+    """The server's version; "" if it does not report one, which is no reason to reject it."""
     try:
         code, _, body = await client.raw("GET", "/version")
         return str(orjson.loads(body)["gitVersion"]) if code == 200 else ""

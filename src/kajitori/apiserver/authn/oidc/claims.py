@@ -47,7 +47,7 @@ class Mappings:
 
 
 def user_of(claims: Object, mappings: Mappings) -> User:
-    """The user for a token's claims. Raises ClaimRefused."""
+    """The user for a token's claims. Raises ClaimRejected."""
     for rule in mappings.claim_rules:
         _check_claim(rule, claims)
     extra = {key: values for key, expr in mappings.extra.items() if (values := _texts(f"extra {key}", expr, claims))}

@@ -62,7 +62,7 @@ def key_hashes(certificates: bytes) -> list[str]:
 async def trusted_ca(server: str, wanted: str, clock: Clock) -> bytes:
     """The certificates of the cluster's CAs, PEM, if one has the wanted hash. Raises CommandError.
 
-    Anybody may have given the first response, and may have put a CA of his own beside that one. The server then
+    Anybody may have given the first response, and may have put their own CA beside that one. The server then
     responds again with a certificate of that one.
     """
     address_of(server)
