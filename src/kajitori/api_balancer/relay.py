@@ -27,7 +27,7 @@ logger = logging.getLogger(__name__)
 
 class Relay:
     """`choose` returns the server for a new connection as `HOST:PORT`, and may wait for one. `lost` is called with a
-    server that refused a connection or ended one.
+    server that did not accept a connection or ended one.
 
     Only clients on the loopback or in `node_ranges` are served: API servers take the relay's address for theirs."""
 

@@ -183,7 +183,7 @@ class Cluster:
     have_bad_day = inject_chaos
 
     def restart_server(self, down_s: float = 1.0) -> None:
-        """Drop all connections, and refuse new ones for a while, as a restart of the API server does."""
+        """Drop all connections, and accept no new ones for a while, as a restart of the API server does."""
         self.client.request("PUT", f"/kajitori/outage?seconds={down_s:f}")
 
     def fail_node(self, name: str, failure: str = UNREACHABLE) -> None:

@@ -29,7 +29,7 @@ class BadResponse(Exception):
 
 
 def review_version(accepted: Sequence[str]) -> str:
-    """The first accepted version that this server supports. Raises BadAnswer."""
+    """The first accepted version that this server supports. Raises BadResponse."""
     for version in accepted:
         if version in (V1, V1BETA1):
             return version
@@ -110,7 +110,7 @@ def _v1_problem(review: Object, response: Object, uid: str, mutating: bool) -> s
 
 
 def patch_of(response: Object, version: str) -> list[Any]:
-    """The JSON patch of a mutating webhook. Raises BadAnswer."""
+    """The JSON patch of a mutating webhook. Raises BadResponse."""
     if not response.get("patch"):
         return []
     try:

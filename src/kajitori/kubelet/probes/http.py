@@ -165,7 +165,7 @@ async def _follow(first: HttpRequest, progress: _Progress) -> Outcome:
 
 
 def redirected(request: HttpRequest, location: str) -> HttpRequest:
-    """Raises BadAnswer."""
+    """Raises BadResponse."""
     try:
         target = urlsplit(urljoin(request.url, location))
         scheme, host, port = target.scheme, target.hostname or "", target.port
@@ -182,7 +182,7 @@ def redirected(request: HttpRequest, location: str) -> HttpRequest:
 
 
 async def get(request: HttpRequest, progress: _Progress | None = None) -> HttpResponse:
-    """Raises BadAnswer and OSError. With `progress` it reads the body too, and may raise ProbeError."""
+    """Raises BadResponse and OSError. With `progress` it reads the body too, and may raise ProbeError."""
     for name, value in request.headers:
         if any(character < " " and character != "\t" for character in value):
             raise BadResponse(f'net/http: invalid header field value for "{name}"')

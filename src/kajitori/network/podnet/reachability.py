@@ -28,7 +28,7 @@ Ask = Callable[[str, int], Awaitable[bool]]
 
 
 async def responds(address: str, port: int) -> bool:
-    """Whether anything responds there. A refused connection is a response, too."""
+    """Whether anything responds there. The error "connection refused" is a response, too."""
     try:
         _, writer = await asyncio.open_connection(address, port)
     except ConnectionRefusedError:

@@ -1,6 +1,6 @@
 """Reads the settings of an Ingress from the annotations of ingress-nginx.
 
-`annotation_table.py` says how each one is treated. An annotation without effect is reported to the owner. If one may
+`table.py` says how each one is treated. An annotation without effect is reported to the owner. If one may
 restrict access and cannot be enforced, the Ingress is closed instead of being open to everyone.
 """
 
