@@ -99,7 +99,7 @@ def test_every_rejection_is_counted() -> None:
     asyncio.run(scenario())
     found = shown(metrics)
     assert found[f"{STEP}_count{{{labels('validate', 'true', 'UPDATE')}}}"] == 5
-    assert found[f'{PLUGIN}_count{{name="Refusing",{labels("validate", "true", "UPDATE")}}}'] == 5
+    assert found[f'{PLUGIN}_count{{name="Rejecting",{labels("validate", "true", "UPDATE")}}}'] == 5
 
 
 def test_pod_security_evaluations_are_counted() -> None:
