@@ -6,7 +6,6 @@ from itertools import count
 import apsw
 import pytest
 
-from kajitori.storage import sqlite_group
 from kajitori.storage.interface import Event, Record
 from kajitori.storage.sqlite_file import open_writer
 from kajitori.storage.sqlite_group import GroupStatements
@@ -43,9 +42,7 @@ def test_one_key_several_times_in_a_group(connection):
     assert found == {"/a": Record("/a", b"value 6", 6, 6), "/b": Record("/b", b"value 4", 4, 4)}
 
 
-def test_cached_records_equal_the_stored_ones_after_any_writes(connection, monkeypatch):
-    monkeypatch.setattr(sqlite_group, "RECENT_MAX", 3)
-    monkeypatch.setattr(sqlite_group, "RECENT_BYTES_MAX", len(b"value 99"))
+def test_current_records_are_the_last_stored_ones_after_any_writes(connection):
     statements, rng, stored, revisions = GroupStatements(connection), random.Random(1), {}, count(2)
     keys = [f"/{name}" for name in "abcde"]
     for _ in range(60):
@@ -58,7 +55,6 @@ def test_cached_records_equal_the_stored_ones_after_any_writes(connection, monke
                 stored[key] = events[-1].record
         statements.store(events)
         assert statements.current(keys) == stored
-        assert len(statements._recent) <= 3
 
 
 def test_a_group_that_fails_leaves_nothing(connection):

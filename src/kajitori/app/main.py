@@ -18,6 +18,7 @@ from kajitori.cli.interface import (
     UpOptions,
     WhyOptions,
 )
+from kajitori.kit import shortcuts
 from kajitori.kit.interpreter import YOUNG_MAX
 
 if TYPE_CHECKING:
@@ -276,6 +277,10 @@ def _find_system_programs() -> None:
 def main() -> None:
     if (system := sys.platform) != "linux":
         sys.exit(f"kajitori: Linux is required; {_OTHER_SYSTEMS.get(system, 'run it in a Linux virtual machine')}")
+    try:
+        shortcuts.turned_off()
+    except ValueError as error:
+        sys.exit(f"kajitori: {error}")
     # Imports create few cycles, and the default threshold of 700 would spend a tenth of their time looking for them.
     gc.set_threshold(YOUNG_MAX)
     if os.geteuid() == 0:

@@ -10,6 +10,7 @@ from kajitori.api.batches import METHODS, PATH, WRITE_BYTES_MAX, WRITES_MAX, sep
 from kajitori.client.interface import Disconnected
 from kajitori.client.transport import TransportSettings
 from kajitori.client.wire import Wire, WireResponse
+from kajitori.kit import shortcuts
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
 
@@ -41,7 +42,7 @@ class BatchingWire:
         self._deadlines = Deadlines(clock, settings.timeout_s)
         self._gathered: dict[_Group, list[_Write]] = {}
         self._sending: dict[asyncio.Task[None], Sequence[_Write]] = {}
-        self._singly_until_s = -math.inf
+        self._singly_until_s = -math.inf if shortcuts.is_on("batched-writes") else math.inf
 
     @property
     def address(self) -> object:

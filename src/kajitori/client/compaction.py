@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 from kajitori.api.meta import Object
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 
 MODELS_MAX = 512
@@ -32,6 +33,7 @@ class Compactor:
 
     def __init__(self, *, keeps_managers: bool = False) -> None:
         self._keeps_managers = keeps_managers
+        self._kinds = _NUMEROUS if shortcuts.is_on("shared-parts") else frozenset()
         self._models: BoundedCache[tuple[str, str, str], Object] = BoundedCache(MODELS_MAX)
         """The latest object by kind, phase and owner's uid. The latest of any owner has the uid ""."""
 
@@ -40,7 +42,7 @@ class Compactor:
         metadata, kind = obj["metadata"], obj.get("kind", "")
         if not self._keeps_managers:
             metadata.pop("managedFields", None)
-        if (obj.get("apiVersion"), kind) not in _NUMEROUS:
+        if (obj.get("apiVersion"), kind) not in self._kinds:
             return obj
         models, owners = self._models, metadata.get("ownerReferences")
         phase = (obj.get("status") or {}).get("phase", "")

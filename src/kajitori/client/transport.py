@@ -14,7 +14,6 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.renewed_tls import RenewedAddress
 from kajitori.client.wire import WireResponse
-from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
 
@@ -22,8 +21,6 @@ T = TypeVar("T")
 
 # Methods of requests that may be sent again when a kept connection turns out to be dead (RFC 9110, 9.2.2).
 SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
-_HEADS_MAX = 128
-"""Each controller has a token of its own, and sends a few types of bodies."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,8 +53,6 @@ class Transport:
         self._authorization = Authorization(access, clock)
         self._settings = settings
         self._deadlines = Deadlines(clock, settings.timeout_s)
-        self._lines: BoundedCache[tuple[object, ...], bytes] = BoundedCache(_HEADS_MAX)
-        """Encoded header lines by what differs between requests, but for the body's length."""
         self._idle = IdleConnections(clock, settings.connections)
         self._streams: set[Connection] = set()
         self._slots = asyncio.Semaphore(settings.connections)
@@ -140,11 +135,7 @@ class Transport:
 
     def _head(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> bytes:
         shown = self._authorization.current()
-        same = (shown, *headers.items())
-        lines = self._lines.get(same)
-        if lines is None:
-            lines = encode_lines({**self._headers, **headers, **({"Authorization": shown} if shown else {})})
-            self._lines[same] = lines
+        lines = encode_lines({**self._headers, **headers, **({"Authorization": shown} if shown else {})})
         first = f"{method} {self._prefix}{target} HTTP/1.1\r\n".encode("latin-1")
         if body or method not in SAFE_METHODS:
             return b"%b%bContent-Length: %d\r\n\r\n" % (first, lines, len(body))

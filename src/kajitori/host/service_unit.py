@@ -14,6 +14,7 @@ from pathlib import Path
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.failure import about_file, last_words
 from kajitori.datadir.layout import Layout
+from kajitori.kit import shortcuts
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
 
@@ -24,7 +25,15 @@ WITHIN_SERVICE = "KAJITORI_SERVICE"
 """The unit sets this variable for its own command, which therefore starts the cluster itself."""
 USUAL = Path("/var/lib/kajitori")
 _PROXIES = ("http_proxy", "https_proxy", "no_proxy")
-_INHERITED = ("PATH", "SSL_CERT_FILE", "SSL_CERT_DIR", "KAJITORI_ENVOY", *_PROXIES, *map(str.upper, _PROXIES))
+_INHERITED = (
+    "PATH",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+    "KAJITORI_ENVOY",
+    shortcuts.VARIABLE,
+    *_PROXIES,
+    *map(str.upper, _PROXIES),
+)
 """The variables of `up --service` that the service gets: systemd passes on none by itself."""
 
 _TEXT = """\

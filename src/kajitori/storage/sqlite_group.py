@@ -12,7 +12,6 @@ from functools import lru_cache
 
 import apsw
 
-from kajitori.kit.cache import BoundedCache
 from kajitori.storage.interface import Event, Key, Record
 from kajitori.storage.sqlite_file import checksum
 from kajitori.storage.sqlite_reader import record_of
@@ -29,8 +28,6 @@ CREATE TEMP TRIGGER take_in INSTEAD OF INSERT ON incoming BEGIN
 END;
 """
 _COLUMNS = 6
-RECENT_MAX, RECENT_BYTES_MAX = 2048, 8192
-"""The number of records that are kept from the last groups, and the size of each. Most are written again soon."""
 
 
 class GroupStatements:
@@ -38,18 +35,14 @@ class GroupStatements:
 
     def __init__(self, connection: apsw.Connection) -> None:
         self._connection = connection
-        self._recent: BoundedCache[Key, Record] = BoundedCache(RECENT_MAX)
         connection.pragma("temp_store", "MEMORY")
         connection.execute(_INCOMING)
 
     def current(self, keys: Sequence[Key]) -> dict[Key, Record]:
         """The records that exist at these keys, by key."""
-        records = {key: self._recent[key] for key in keys if key in self._recent}
-        if others := [key for key in keys if key not in records]:
-            rows = _rows(len(others))
-            for row in self._connection.execute(_select(rows), (*others, *(None,) * (rows - len(others)))):
-                records[row[0]] = record_of(*row)
-        return records
+        rows = _rows(len(keys))
+        found = self._connection.execute(_select(rows), (*keys, *(None,) * (rows - len(keys))))
+        return {row[0]: record_of(*row) for row in found}
 
     def store(self, events: Sequence[Event]) -> None:
         """Store all of the events or, when this raises, none."""
@@ -57,19 +50,11 @@ class GroupStatements:
         values: list[object] = []
         for event in events:
             revision, key, record = event.revision, event.key, event.record
-            self._recent.pop(key, None)
             created, value = (record.created, record.value) if record is not None else (0, None)
             previous = event.previous.modified if event.previous is not None else 0
             values += (revision, key, created, previous, value, checksum(revision, key, value))
         values += (None,) * (_COLUMNS * (rows - len(events)))
         self._connection.execute(_insert(rows), values)
-        if len(events) > 1:  # a quiet store keeps nothing
-            self._remember(events)
-
-    def _remember(self, events: Sequence[Event]) -> None:
-        for key, record in {event.key: event.record for event in events}.items():
-            if record is not None and len(record.value) <= RECENT_BYTES_MAX:
-                self._recent[key] = record
 
 
 def _rows(count: int) -> int:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from kajitori.datadir.failure import one_line
 from kajitori.datadir.layout import Layout
+from kajitori.kit import shortcuts
 from kajitori.supervisor.forking import Launch, Process, can_fork, fork_command
 
 SHARED = (
@@ -50,7 +51,7 @@ class Started(NamedTuple):
 def import_shared() -> None:
     """A module that cannot be imported is left to the components, which report it in their own logs."""
     try:
-        for name in SHARED:
+        for name in SHARED if shortcuts.is_on("forks") else ():
             importlib.import_module(name)
     except ImportError as error:
         logger.warning("the components cannot share their modules: %s", error)

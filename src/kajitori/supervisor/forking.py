@@ -19,6 +19,7 @@ from typing import NoReturn, Protocol
 
 from kajitori.host.processes import NOTIFY
 from kajitori.host.readiness import end_with_parent
+from kajitori.kit import shortcuts
 from kajitori.kit.interpreter import module_command
 
 _PREFIX = module_command("")[:-1]
@@ -56,7 +57,7 @@ class Child:
 
 def can_fork() -> bool:
     """A fork would lack the other threads, and keep their locks. gRPC does not survive a fork even when it is idle."""
-    if "grpc" in sys.modules:
+    if "grpc" in sys.modules or not shortcuts.is_on("forks"):
         return False
     if not all((sys.stdin, sys.stdout, sys.stderr)):  # closed at the start, so other files have their numbers
         return False

@@ -9,6 +9,7 @@ import dns.name
 import dns.rcode
 import dns.rdatatype
 import dns.rrset
+import pytest
 
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
@@ -103,6 +104,25 @@ def test_response_is_cached_until_a_change() -> None:
         assert addresses(await bench.ask("web.cluster.local")) == ["10.96.0.8"]
 
     run(main)
+
+
+def test_responses_are_the_same_without_the_shortcut(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def main() -> tuple[set[str], int, int]:
+        zone = FixedZone("10.96.0.7", "10.96.0.8")
+        bench, seen = Bench(zone, FixedUpstream(known)), set()
+        for number in range(4):
+            for name in ("web.cluster.local", "example.org"):
+                wire = dns.message.make_query(name, "A", id=number).to_wire()
+                response = bench.responder.respond_at_once(wire, tcp=False) or await bench.responder.respond(
+                    wire, tcp=False
+                )
+                seen.add(response[2:].hex())
+        return seen, bench.upstream.asked, zone.asked
+
+    responses, _, lookups = asyncio.run(main())
+    assert (len(responses), lookups) == (3, 1)
+    monkeypatch.setattr("kajitori.kit.shortcuts.turned_off", lambda: {"dns-responses"})
+    assert asyncio.run(main()) == (responses, 1, 4)
 
 
 def test_change_invalidates_only_dependent_responses() -> None:

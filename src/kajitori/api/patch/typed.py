@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, Final
 
-from kajitori.api.memoization import identical
+from kajitori.api.json_equality import identical
 from kajitori.api.meta import Object
 from kajitori.api.patch.field_sets import LEAF, FieldSet, Path, from_fields_v1, key_of, united, value_of
 from kajitori.api.patch.field_sets import field as field_element

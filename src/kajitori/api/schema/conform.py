@@ -14,7 +14,7 @@ from typing import Any
 
 import orjson
 
-from kajitori.api.memoization import identical
+from kajitori.api.json_equality import identical
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.schema import decode_errors, scalars, structural

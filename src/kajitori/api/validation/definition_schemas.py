@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from kajitori.api.field_errors import first_errors, forbidden, invalid, required
-from kajitori.api.memoization import same_json
+from kajitori.api.json_equality import same_json
 from kajitori.api.meta import Object
 from kajitori.api.schema.rules import RULES, has_rules
 from kajitori.api.validation.checks import Errors, each, one_of

@@ -12,7 +12,6 @@ from kajitori.api.field_errors import (
     too_long,
 )
 from kajitori.api.formats import ip_errors, label_errors, search_path_errors, subdomain_errors
-from kajitori.api.memoization import memoize_valid
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import MIRROR
 from kajitori.api.selectors import label_key_errors
@@ -68,13 +67,8 @@ def revalidate_pod(new: Object, _old: Object) -> list[FieldError]:
 
 def validate_pod(pod: Object) -> list[FieldError]:
     spec = pod.get("spec") or {}
-    if any(volume.get("ephemeral") is not None for volume in spec.get("volumes") or ()):
-        # the pod's name is part of the names of its ephemeral claims
-        errors = first_errors(pod_spec("spec", spec, pod["metadata"].get("name") or ""))
-    else:
-        # Pods that differ only in their node share one cached result.
-        has_valid_node = spec.get("nodeName") and not subdomain_errors(spec["nodeName"])
-        errors = _of_spec({**spec, "nodeName": "node"} if has_valid_node else spec)
+    # The pod's name is part of the names of its ephemeral claims.
+    errors = first_errors(pod_spec("spec", spec, pod["metadata"].get("name") or ""))
     if not spec.get("serviceAccountName"):
         errors = [*errors, *first_errors(_tokens_without_account(spec))]
     mirrored = (pod["metadata"].get("annotations") or {}).get(MIRROR)
@@ -84,12 +78,6 @@ def validate_pod(pod: Object) -> list[FieldError]:
     if mirrored is not None and spec.get("resourceClaims"):
         return [*errors, forbidden("", "static pods do not support resource claims")]
     return errors
-
-
-@memoize_valid(entries_max=4096, bytes_max=64 * 1024)
-def _of_spec(spec: Object) -> list[FieldError]:
-    """Validates a spec. Results are cached, and a pod shares them with the template that it was made from."""
-    return first_errors(pod_spec("spec", spec))
 
 
 def _tokens_without_account(spec: Object) -> Errors:
@@ -105,8 +93,7 @@ def pod_template(path: str, template: Object) -> Errors:
     yield from labels(f"{path}.labels", metadata.get("labels"))
     yield from annotations(f"{path}.annotations", metadata.get("annotations"))
     spec = template.get("spec") or {}
-    if _of_spec(spec):
-        yield from pod_spec(f"{path}.spec", spec)  # again, because the paths in a template differ
+    yield from pod_spec(f"{path}.spec", spec)
     if spec.get("ephemeralContainers"):
         yield forbidden(f"{path}.spec.ephemeralContainers", "ephemeral containers not allowed in pod template")
 

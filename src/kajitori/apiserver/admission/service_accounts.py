@@ -36,7 +36,7 @@ class ServiceAccount(Plugin):
         self._objects = objects
         self._clock = clock
         # The name only has to be unique within a pod. It is the same for all pods, so that pods of one template have
-        # equal specs, which are validated only once.
+        # equal specs, which the controllers' caches share.
         self._volume_name = _PREFIX + "".join(rng.choice(_ALPHABET) for _ in range(5))
 
     async def mutate(self, request: AdmissionRequest) -> None:

@@ -21,6 +21,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response, Source
 from kajitori.apiserver.requests.response import Sink as ChunkSink
 from kajitori.apiserver.requests.types import Request
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.randomness import BlockRandom, new_uid
@@ -42,7 +43,9 @@ class Auditor:
         self.events = 0
         self.rejected = 0
         """Requests rejected because a strict log could not be written."""
-        self._concerns: BoundedCache[tuple[str, ...], bool] = BoundedCache(_REMEMBERED_MAX)
+        self._concerns: BoundedCache[tuple[str, ...], bool] = BoundedCache(
+            shortcuts.cache_size("access-decisions", _REMEMBERED_MAX)
+        )
 
     def concerns(self, info: RequestInfo) -> bool:
         """Whether the policy may log such a request. Most are not logged, and this check is all that they cost."""

@@ -11,6 +11,7 @@ from urllib.parse import unquote
 from kajitori.apiserver.authn.anchors import Anchors, Period
 from kajitori.apiserver.authn.x509 import REMEMBERED_MAX, client_name
 from kajitori.apiserver.requests.interfaces import Credentials, User
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
@@ -71,7 +72,9 @@ class FrontProxies:
         self._allowed = frozenset(allowed)
         self._names = names.lowered()
         self._clock = clock
-        self._remembered: BoundedCache[bytes, Period] = BoundedCache(REMEMBERED_MAX)
+        self._remembered: BoundedCache[bytes, Period] = BoundedCache(
+            shortcuts.cache_size("credentials", REMEMBERED_MAX)
+        )
 
     def trust(self, anchors: Anchors) -> None:
         """Replaces the trusted CAs."""

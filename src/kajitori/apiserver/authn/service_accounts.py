@@ -21,6 +21,7 @@ from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.authn.keyring import Keyring, SigningKey
 from kajitori.apiserver.authn.x509 import CREDENTIAL_ID
 from kajitori.apiserver.requests.interfaces import Objects, User
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
@@ -166,8 +167,8 @@ class ServiceAccountAuthenticator:
         self.audiences = tuple(audiences)
         self._objects = objects
         self._clock = clock
-        self._verified: BoundedCache[bytes, Object] = BoundedCache(_CACHED_MAX)
-        self._accepted: BoundedCache[str, _Accepted] = BoundedCache(_CACHED_MAX)
+        self._verified: BoundedCache[bytes, Object] = BoundedCache(shortcuts.cache_size("credentials", _CACHED_MAX))
+        self._accepted: BoundedCache[str, _Accepted] = BoundedCache(shortcuts.cache_size("credentials", _CACHED_MAX))
 
     def remembered(self, token: str) -> User | None:
         """The user of a bound token that was accepted for this server before. None if the token must be checked again,

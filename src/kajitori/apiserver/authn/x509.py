@@ -11,6 +11,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID, ObjectIdentifier
 from kajitori.api.errors import Unauthorized
 from kajitori.apiserver.authn.anchors import Anchors
 from kajitori.apiserver.requests.interfaces import User
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
@@ -31,7 +32,9 @@ class CertificateAuthenticator:
     def __init__(self, clock: Clock, anchors: Anchors) -> None:
         self._clock = clock
         self._anchors = anchors
-        self._cached: BoundedCache[bytes, tuple[User, float, float]] = BoundedCache(REMEMBERED_MAX)
+        self._cached: BoundedCache[bytes, tuple[User, float, float]] = BoundedCache(
+            shortcuts.cache_size("credentials", REMEMBERED_MAX)
+        )
 
     def trust(self, anchors: Anchors) -> None:
         """Replaces the trusted CAs."""

@@ -11,6 +11,7 @@ from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.apiserver.authz.rules import Rule, rules_of
 from kajitori.apiserver.requests.interfaces import Attributes, Objects, User, Verdict
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 
 # The number of cached decisions. When the cache is full, it is cleared.
@@ -50,7 +51,9 @@ class RbacAuthorizer:
         self._roles: dict[_RoleKey, tuple[Rule, ...]] = {}
         self._granted: dict[str, dict[_Subject, list[Grant]]] = {}
         self._by_binding: dict[tuple[str, str], list[tuple[_Subject, Grant]]] = {}
-        self._remembered: BoundedCache[tuple[object, ...], _Responses] = BoundedCache(_REMEMBERED_MAX)
+        self._remembered: BoundedCache[tuple[object, ...], _Responses] = BoundedCache(
+            shortcuts.cache_size("access-decisions", _REMEMBERED_MAX)
+        )
         self._unsubscribe = [
             objects.subscribe(rbac.CLUSTER_ROLE, self._role_changed),
             objects.subscribe(rbac.ROLE, self._role_changed),

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import orjson
 
 from kajitori.api.field_errors import FieldError, invalid
-from kajitori.api.memoization import same_json
+from kajitori.api.json_equality import same_json
 from kajitori.api.meta import Object
 from kajitori.api.resource import ScalePaths
 from kajitori.api.schema import structural_validation
@@ -17,6 +17,7 @@ from kajitori.api.schema.ratcheting import ratcheted
 from kajitori.api.schema.rules import has_rules, only_fixes_spec
 from kajitori.apiserver.customresources.scale_paths import scale_errors
 from kajitori.apiserver.offload import TooSlowForLoop, is_inline_attempt
+from kajitori.kit import shortcuts
 
 if TYPE_CHECKING:
     from kajitori.api.cel.rules import Level
@@ -39,6 +40,11 @@ _UNCHECKED = (
 )
 
 
+def _predicate(schema: Object) -> Predicate:
+    """Whatever it does not accept is validated in full."""
+    return compile_predicate(schema) if shortcuts.is_on("compiled-schemas") else lambda _: False
+
+
 class CustomValidation:
     """Validates objects of one version of a CRD, for as long as that version is served."""
 
@@ -53,11 +59,11 @@ class CustomValidation:
 
     @cached_property
     def _is_valid(self) -> Predicate:
-        return compile_predicate(self._schema)
+        return _predicate(self._schema)
 
     @cached_property
     def _is_valid_status(self) -> Predicate:
-        return compile_predicate(self._status_schema or {})
+        return _predicate(self._status_schema or {})
 
     def validate(self, obj: Object) -> list[FieldError]:
         is_valid = self._is_valid(obj)

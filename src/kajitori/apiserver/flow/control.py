@@ -29,6 +29,7 @@ from kajitori.apiserver.flow.shared_level import SharedLevel
 from kajitori.apiserver.requests.interfaces import Attributes, Objects
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.worker_group import WorkerGroup
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock, Timer
 from kajitori.kit.numbers import unsigned
@@ -81,7 +82,9 @@ class FlowControl:
         self._total = total
         self._table = worker_group.seats if worker_group is not None else None
         self._count_of = count_of
-        self._flows: BoundedCache[tuple[object, ...], Flow] = BoundedCache(_REMEMBERED_MAX)
+        self._flows: BoundedCache[tuple[object, ...], Flow] = BoundedCache(
+            shortcuts.cache_size("access-decisions", _REMEMBERED_MAX)
+        )
         self._retry: dict[str, RetryAfter] = {}
         self._stops: list[Callable[[], None]] = []
         self._divided_s = self._table.divided_s if self._table is not None else [-math.inf]

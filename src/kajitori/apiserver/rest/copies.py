@@ -16,6 +16,7 @@ from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.store.documents import encode
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.apiserver.watch_cache.kind_cache import KindCache
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 
 _changed = attrgetter("revision")
@@ -66,7 +67,9 @@ class Copies:
     """The memory. Requests that are audited take the long way, because the audit log shows each step."""
 
     def __init__(self) -> None:
-        self._originals: BoundedCache[_Key, Original] = BoundedCache(_ENTRIES_MAX)
+        self._originals: BoundedCache[_Key, Original] = BoundedCache(
+            shortcuts.cache_size("copied-creates", _ENTRIES_MAX)
+        )
 
     def __len__(self) -> int:
         return len(self._originals)

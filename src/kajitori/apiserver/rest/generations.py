@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from kajitori.api.memoization import same_json
+from kajitori.api.json_equality import same_json
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from copy import deepcopy
 
 from kajitori.api.errors import AlreadyExists, Conflict, StatusError
-from kajitori.api.memoization import identical
+from kajitori.api.json_equality import identical
 from kajitori.api.meta import Object
 from kajitori.api.patch import managed_fields
 from kajitori.api.patch.configuration import untyped

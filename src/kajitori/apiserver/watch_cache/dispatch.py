@@ -14,6 +14,7 @@ import asyncio
 from collections import deque
 from typing import Protocol
 
+from kajitori.kit import shortcuts
 from kajitori.kit.clock import Clock
 
 WATCHERS_PER_TURN = 12
@@ -84,7 +85,7 @@ class Outbox:
             asyncio.get_running_loop().call_soon(self._turn)
 
     def _end_round(self) -> None:
-        if self._served > MANY:
+        if self._served > MANY and shortcuts.is_on("watch-pauses"):
             self._busy_until_s = self._clock.monotonic() + BUSY_S
         self._scheduled = bool(self._waiting)
         if self._scheduled:

@@ -10,6 +10,7 @@ import dns.rcode
 import dns.rdataclass
 
 from kajitori.api.meta import ObjectKey
+from kajitori.kit import shortcuts
 from kajitori.kit.clock import Clock
 from kajitori.network.dns.answers import TTL_S, Answer
 from kajitori.network.dns.chain import Chain, Lookup
@@ -129,7 +130,9 @@ class Responder:
             variants = [result.answer[2:]]
             places = ttl_places(result.answer) if result.keep_s > 0 else ()
         ready = Ready(question.rdtype, variants, now_s + result.keep_s, result.scope, places)
-        if result.keep_s > 0:
+        if isinstance(result.answer, Answer) and not shortcuts.is_on("dns-responses"):
+            ready.turn = int.from_bytes(query[:2])  # the random id still spreads clients over the addresses
+        elif result.keep_s > 0:
             self._ready.keep(self._key(query, tcp, client), ready, since)
         return result.plugin, ready.next(query[:2], now_s)
 

@@ -6,6 +6,7 @@ from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, ObjectKey, controller_of, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_selector, from_label_set
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.model.cluster import Cluster, Tracker
 from kajitori.scheduler.model.pod_view import PodView
@@ -29,6 +30,8 @@ class DefaultSelectors(Tracker):
         """Selects the pods that share all of this pod's Services and its controller; None if it has neither."""
         owner = controller_of(pod.document) or {}
         key = (pod.namespace, owner.get("kind"), owner.get("name"), *sorted(pod.labels.items()))
+        if not shortcuts.is_on("default-selectors"):
+            return self._find(pod, owner)
         if key not in self._known:
             self._known[key] = self._find(pod, owner)
         return self._known[key]

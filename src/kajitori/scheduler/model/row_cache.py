@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 
 Rows = slice | NDArray[np.intp]
@@ -14,7 +15,7 @@ ALL = slice(None)
 Response = NDArray[Any]
 LOG_MAX = 4096
 """Changed rows remembered; a reader that is further behind computes everything again."""
-RESPONSES_MAX = 256
+RESULTS_MAX = 256
 """The number of cached results (5,000 nodes: 5 to 40 kB each); the least recently used one is dropped."""
 _SINGLY_MAX = 4
 """Up to this many changed rows, plain numbers are faster than arrays."""
@@ -52,7 +53,8 @@ class RowCache:
     it."""
 
     def __init__(self) -> None:
-        self._known: BoundedCache[Hashable, _Remembered] = BoundedCache(RESPONSES_MAX)
+        self._known: BoundedCache[Hashable, _Remembered] = BoundedCache(shortcuts.cache_size("row-cache", RESULTS_MAX))
+        self._singly_max = _SINGLY_MAX if shortcuts.is_on("single-rows") else 0
 
     def by_row(
         self,
@@ -74,7 +76,7 @@ class RowCache:
             known = self._known[key] = _Remembered(compute(ALL), log.revision)
         elif changed:
             distinct = set(changed)
-            if at is not None and len(distinct) <= _SINGLY_MAX:
+            if at is not None and len(distinct) <= self._singly_max:
                 for row in distinct:
                     known.result[row] = at(row)
             else:

@@ -16,6 +16,7 @@ from kajitori.api.objects.pods import (
     pod_requests,
     spec_in_force,
 )
+from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.once import once
 from kajitori.scheduler.model.disks import Disk, disks_of
@@ -77,6 +78,8 @@ _views: BoundedCache[bytes, SpecView] = BoundedCache(_SPECS_MAX)
 
 
 def spec_view(spec: Object) -> SpecView:
+    if not shortcuts.is_on("spec-views"):
+        return SpecView(spec)
     # The volume of the service account's token has another name in each pod. A view reads neither it nor any mount.
     alike = {**spec, "nodeName": "", "volumes": [each for each in spec.get("volumes") or () if "projected" not in each]}
     for field in ("containers", "initContainers"):

@@ -7,8 +7,6 @@ from math import log
 import numpy as np
 
 from kajitori.api.meta import Object, labels_of
-from kajitori.api.selectors import LabelSelector
-from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.framework import SCORE_MAX, Change, Cluster, Event, Filter, Score, Scores, first_reasons
 from kajitori.scheduler.model.match_counts import per_domain
 from kajitori.scheduler.model.node_table import ABSENT, Column, Mask, NodeTable
@@ -22,7 +20,6 @@ SYSTEM_DEFAULTS: list[Object] = [
     for key, skew in ((HOSTNAME, 3), ("topology.kubernetes.io/zone", 5))
 ]
 """The constraints by which upstream spreads the pods of a Service or a ReplicaSet that have none themselves."""
-_WORKLOADS_MAX = 256
 
 
 def _having(keys: tuple[str, ...], nodes: NodeTable) -> Mask:
@@ -99,9 +96,6 @@ class PodTopologySpread(Filter, Score):
             for hard in (False, True)
         }
         self._by_system = defaults is None
-        self._of_workloads: BoundedCache[tuple[bool, str, LabelSelector], list[SpreadConstraint]] = BoundedCache(
-            _WORKLOADS_MAX
-        )
 
     def _constraints(self, pod: PodView, cluster: Cluster, *, hard: bool) -> list[SpreadConstraint]:
         if pod.spread:
@@ -110,12 +104,7 @@ class PodTopologySpread(Filter, Score):
         selector = cluster.default_selector(pod) if wanted else None
         if selector is None:
             return []
-        workload = (hard, pod.namespace, selector)
-        found = self._of_workloads.get(workload)
-        if found is None:
-            found = [pod.spread_constraint(default, selector) for default in wanted]
-            self._of_workloads[workload] = found
-        return found
+        return [pod.spread_constraint(default, selector) for default in wanted]
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
         if not pod.spread and not self._defaults[True]:

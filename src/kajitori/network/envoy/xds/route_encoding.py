@@ -4,6 +4,7 @@ import logging
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
+from kajitori.kit import shortcuts
 from kajitori.network.envoy.xds.encoding import TYPE_PREFIX, any_of, encode, field
 from kajitori.network.envoy.xds.stream import ROUTES
 
@@ -42,7 +43,8 @@ class RouteEncoder:
         """A google.protobuf.Any."""
         before = self._hosts.get(configuration["name"]) or self._spare
         hosts = [_host(host, before.get(host["name"], _UNKNOWN)) for host in configuration.get("virtual_hosts", ())]
-        self._hosts[configuration["name"]] = {host.source["name"]: host for host in hosts}
+        if shortcuts.is_on("route-encoding"):
+            self._hosts[configuration["name"]] = {host.source["name"]: host for host in hosts}
         rest = encode(_CONFIGURATION, {**configuration, "virtual_hosts": ()})
         return any_of(ROUTES, b"".join([rest, *(host.body for host in hosts)]))
 
