@@ -112,7 +112,7 @@ def queries(count: int = 20_000) -> Costs:
         command = dns_bench.command_of("Kajitori", "-", port, kubeconfig, addresses)
         asked = [dns.message.make_query(host, "A").to_wire() for host in addresses]
         with (
-            dns_bench.answering(command, port, next(iter(addresses))) as pid,
+            dns_bench.responding(command, port, next(iter(addresses))) as pid,
             socket.socket(type=socket.SOCK_DGRAM) as client,
         ):
             client.settimeout(30)

@@ -60,7 +60,7 @@ def command_of(name: str, program: str, port: int, kubeconfig: Path, addresses: 
 
 
 @contextmanager
-def answering(command: Sequence[str], port: int, host: str) -> Iterator[int]:
+def responding(command: Sequence[str], port: int, host: str) -> Iterator[int]:
     """The pid of a DNS server that knows this name."""
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
@@ -127,7 +127,7 @@ def main() -> None:
             if not program:
                 continue
             port = free_port()
-            with answering(command_of(name, program, port, kubeconfig, addresses), port, next(iter(addresses))) as pid:
+            with responding(command_of(name, program, port, kubeconfig, addresses), port, next(iter(addresses))) as pid:
                 load(arguments.dnsperf, port, questions, "-n", "1")
                 began_s = cpu_s(pid)
                 rate = rate_of(load(arguments.dnsperf, port, questions))
