@@ -18,7 +18,7 @@ from tools.benchmarks.lib.work import Outcome
 from tools.harness import control_planes
 from tools.harness.control_planes import PROGRAMS, ControlPlane
 
-GOAL = 3.0
+GOAL = 4.0
 """How many times as fast as upstream's the controllers are meant to be."""
 CREATION = "creation"
 CASES = (CREATION, *lifecycles.CASES)

@@ -56,7 +56,7 @@ class Case:
 
 _TOGETHER, _APART = affinity("podAffinity", ZONE), affinity("podAntiAffinity", HOSTNAME)
 CASES = {
-    "basic": Case(5000, 0, 10_000, 10),
+    "basic": Case(5000, 0, 10_000, 8),
     "spreading": Case(5000, 5000, 5000, 5, spread()),
     "affinity": Case(5000, 5000, 5000, 5, _TOGETHER, _TOGETHER, zones=1),
     "anti-affinity": Case(5000, 1000, 2000, 5, _APART, _APART),

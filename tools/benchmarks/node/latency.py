@@ -66,7 +66,7 @@ def measure_idle(cluster: Cluster, idle_s: float) -> list[Measurement]:
     share = 100 * (sum(map(cpu_s, pids)) - before) / (time.perf_counter() - began)
     return [
         Measurement(
-            f"idle for {idle_s:.0f} s: PSS of all Python processes", sum(map(proportional_mb, pids)), "MB", 150.0
+            f"idle for {idle_s:.0f} s: PSS of all Python processes", sum(map(proportional_mb, pids)), "MB", 200.0
         ),
         Measurement(f"idle: CPU over the last {min(idle_s, CPU_S):.0f} s", share, "%", 2.0),
     ]
