@@ -44,7 +44,10 @@ program.main()
 
 FROM_D4CCF4AD = """
 import json, os, signal, sys
-from kajitori.supervisor import program, supervise
+import kajitori
+sys.meta_path[:] = [each for each in sys.meta_path if type(each).__module__ != "kajitori.aliases"]
+from kajitori.app.supervisor import program
+from kajitori.supervisor import supervise
 supervise.command_of = lambda part, layout: ["sleep", "999"]
 pids = {name: os.posix_spawnp("sleep", ["sleep", "999"], {}) for name in ("apiserver", "controllers")}
 print(*pids.values(), flush=True)
@@ -60,7 +63,7 @@ program.main(f"{pids['apiserver']},{pids['controllers']} {os.dup(0)} 1.0 2.0 {js
 
 @pytest.mark.parametrize("reason", ["stop", "crash"])
 def test_it_takes_over_from_an_idle_supervisor_of_release_d4ccf4ad(reason: str, tmp_path: Path) -> None:
-    """That release imports `kajitori.supervisor.program` by this name, and calls `main`."""
+    """That process has no aliases. It imports `kajitori.app.supervisor.program`, and calls `main`."""
     layout = Layout(tmp_path)
     layout.logs.mkdir()
     command = [sys.executable, "-c", FROM_D4CCF4AD, str(tmp_path), reason]

@@ -1,4 +1,4 @@
-"""The import paths of earlier releases. This package is the only place that names them.
+"""The import paths of earlier releases. Apart from the file `app/supervisor/program.py`, only this package names them.
 
 `modules` is the table of old and current paths. `install` lets `import` and `python -m` find the old ones; an old path
 is the same module object as the current one. The other modules here provide old names whose form has changed.

@@ -1,0 +1,8 @@
+"""The idle supervisor of release d4ccf4ad imports this file after an upgrade, and calls `main`.
+
+It must be a file: that process has its own release's `kajitori` package loaded, and so lacks `kajitori.aliases`.
+"""
+
+from kajitori.supervisor.program import main
+
+__all__ = ["main"]
