@@ -124,8 +124,8 @@ def test_a_server_that_had_joined_is_restored_at_the_new_machines_address(
     write_record(layout, ClusterRecord(joined_as="second", machine_ip="192.0.2.7"))
     asyncio.run(written(layout.store))
     back_up(layout.root, tmp_path / "backup.tar.gz")
-    for module in ("commands.restore", "etcd.member"):
-        monkeypatch.setattr(f"kajitori.app.{module}.outside_addresses", lambda: ("2001:db8::9", "192.0.2.9"))
+    for module in ("backup.restore", "etcd.member"):
+        monkeypatch.setattr(f"kajitori.{module}.outside_addresses", lambda: ("2001:db8::9", "192.0.2.9"))
     restore(tmp_path / "new", tmp_path / "backup.tar.gz")
     record = read_record(Layout(tmp_path / "new"))
     assert record is not None and record.machine_ip == "192.0.2.9"

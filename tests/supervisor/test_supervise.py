@@ -48,7 +48,7 @@ class _Harness:
         self.programs = programs
         monkeypatch.setattr(
             supervise,
-            "parts_of",
+            "components_of",
             lambda record: tuple(Component(name, (text,)) for name, text in self.programs.items()),
         )
         monkeypatch.setattr(
@@ -125,7 +125,7 @@ def test_component_with_new_certificates_is_restarted(tmp_path: Path, monkeypatc
     async def scenario() -> None:
         harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
         monkeypatch.setattr(renewal_schedule, "renewal_command", lambda layout: [sys.executable, "-c", RENEWS_B])
-        monkeypatch.setattr(supervise, "BETWEEN_PARTS_S", 0.0)
+        monkeypatch.setattr(supervise, "BETWEEN_COMPONENTS_S", 0.0)
         running = asyncio.ensure_future(harness.supervisor.run())
         await harness.reports("done")
         before = {component: harness.state(component) for component in "ab"}

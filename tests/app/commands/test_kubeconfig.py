@@ -18,8 +18,8 @@ NOW_S = 1_800_000_000.0
 
 @pytest.fixture(autouse=True)
 def lan(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("state.addresses", "wiring.prepare"):
-        monkeypatch.setattr(f"kajitori.app.{module}.outside_addresses", lambda: ("192.0.2.7",))
+    for module in ("datadir.addresses", "credentials.prepare"):
+        monkeypatch.setattr(f"kajitori.{module}.outside_addresses", lambda: ("192.0.2.7",))
 
 
 def test_certificate_has_the_machines_addresses_and_the_requested_names() -> None:

@@ -6,22 +6,22 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from kajitori.app.components.isolation import FAILURES_MAX, Parts
+from kajitori.app.components.isolation import FAILURES_MAX, Components
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.errors import AddressTaken
 
 
-def during(scenario: Callable[[Parts, VirtualClock, list[str]], Awaitable[None]]) -> None:
+def during(scenario: Callable[[Components, VirtualClock, list[str]], Awaitable[None]]) -> None:
     async def main() -> None:
         clock, reported = VirtualClock(), list[str]()
-        await scenario(Parts(clock, lambda name, why: reported.append(f"{name}: {why}")), clock, reported)
+        await scenario(Components(clock, lambda name, why: reported.append(f"{name}: {why}")), clock, reported)
 
     asyncio.run(main())
 
 
 @pytest.mark.parametrize("failure", [TypeError("encrypted"), OSError(28, "No space left on device"), None])
 def test_failed_service_restarts_with_backoff(failure: Exception | None) -> None:
-    async def scenario(parts: Parts, clock: VirtualClock, reported: list[str]) -> None:
+    async def scenario(parts: Components, clock: VirtualClock, reported: list[str]) -> None:
         starts: list[float] = []
 
         async def part() -> None:
@@ -44,7 +44,7 @@ def test_failed_service_restarts_with_backoff(failure: Exception | None) -> None
 
 
 def test_recovered_service_is_healthy_and_resets_its_backoff() -> None:
-    async def scenario(parts: Parts, clock: VirtualClock, reported: list[str]) -> None:
+    async def scenario(parts: Components, clock: VirtualClock, reported: list[str]) -> None:
         lives = iter([0.0, 0.0, 100.0, 0.0, 1000.0])
         starts: list[float] = []
 
@@ -65,7 +65,7 @@ def test_recovered_service_is_healthy_and_resets_its_backoff() -> None:
 
 
 def test_node_readiness_waits_for_services_except_one_that_keeps_failing() -> None:
-    async def scenario(parts: Parts, clock: VirtualClock, reported: list[str]) -> None:
+    async def scenario(parts: Components, clock: VirtualClock, reported: list[str]) -> None:
         async def taken() -> None:
             raise AddressTaken("cluster DNS", "10.89.0.1", 53, "Address already in use")
 

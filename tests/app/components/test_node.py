@@ -54,7 +54,7 @@ def test_every_network_service_runs_on_its_own(tmp_path: Path, monkeypatch: pyte
         options = ComponentOptions(data_dir=tmp_path, node="node-1")
         node = _Node(options, layout, ClusterRecord(), VirtualClock())
         parts = [*node._network(), *node._ingress()]
-        assert {part.cr_code.co_qualname for part in parts} == {"Parts.keep"}
+        assert {part.cr_code.co_qualname for part in parts} == {"Components.keep"}
         for part in (*parts, *node._waited):
             part.close()
 

@@ -25,7 +25,7 @@ def found(folder: Path, record: ClusterRecord) -> dict[str, str]:
 
 def test_running_process_is_healthy(tmp_path: Path, monkeypatch) -> None:
     write_state(Layout(tmp_path), "controllers", ComponentState(os.getpid(), 0.0, 0))
-    monkeypatch.setattr(components, "is_part", lambda state, layout: state.pid == os.getpid())
+    monkeypatch.setattr(components, "is_component", lambda state, layout: state.pid == os.getpid())
     assert found(tmp_path, ClusterRecord()) == {"scheduler": "", "controller-manager": "", "etcd-0": ""}
 
 

@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from kajitori.apiserver.authn.pki import create_authority
+from kajitori.apiserver.authn.pki import create_ca
 from kajitori.configuration.support import Support, markdown
 from kajitori.network.dns.custom_rules_sources import read_custom_rules
 from kajitori.network.dns.plugins import PLUGINS
@@ -71,7 +71,7 @@ def test_a_line_without_effect_is_reported(text: str, reported: str) -> None:
 
 
 def test_the_comparison_generates_only_supported_corefiles() -> None:
-    ca = create_authority("ca.test", 0).certificate.decode()
+    ca = create_ca("ca.test", 0).certificate.decode()
     resolvers = [Resolver(number, 5300 + number, 8530 + number, ca) for number in (1, 2, 3)]
     for seed in range(20):
         problems = read_custom_rules({"coredns": generate(Random(seed), resolvers, "kubeconfig").files}).problems

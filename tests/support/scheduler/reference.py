@@ -128,7 +128,7 @@ class Reference:
 
     def decide(self, pod):
         """The best nodes, or the number of nodes rejected for each reason."""
-        rejections = {name: self.refusal(pod, name) for name in self.nodes}
+        rejections = {name: self.rejection(pod, name) for name in self.nodes}
         feasible = [name for name, reasons in rejections.items() if not reasons]
         if not feasible:
             reasons = [reason for found in rejections.values() for reason in found]
