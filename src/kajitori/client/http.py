@@ -12,7 +12,8 @@ from kajitori.kit.clock import Clock
 
 class HttpClient(WireClient):
     """An asynchronous client with a small connection pool and no timers. `families` are its metrics. With `acts`,
-    requests are sent as the service account in `ACTING`. With `batches`, not only bindings are batched."""
+    requests are sent as the service account in `ACTING`. With `batches`, not only bindings are batched.
+    `needs_managers` is a released argument without effect: objects always have their `managedFields`."""
 
     def __init__(
         self,
@@ -23,6 +24,7 @@ class HttpClient(WireClient):
         *,
         acts: bool = False,
         batches: bool = False,
+        needs_managers: bool = True,
     ) -> None:
         settings = settings or TransportSettings()
 
