@@ -1,6 +1,6 @@
 """Run scenarios against two clusters at once and print the differences: how far the controllers behave as upstream's.
 
-    python -m tools.compare.scenarios OURS THEIRS [--story TEXT] [--ignore TEXT] [--nodes N] [--at-once N]
+    python -m tools.compare.scenarios OURS THEIRS [--scenario TEXT] [--ignore TEXT] [--nodes N] [--at-once N]
     python -m tools.compare.scenarios OURS THEIRS --chance 20 --seed 1
 
 OURS and THEIRS are kubeconfigs of control planes without nodes (`kajitori up --nodes 0`, and upstream's API server,
@@ -115,7 +115,7 @@ def arguments_of(command: str, namespace: str) -> list[str]:
 
 async def report(scenario: Object, sides: list[Side], ignored: list[str]) -> int:
     """Run one scenario on both sides. Returns the total number of lines that differ."""
-    namespace = f"story-{uuid.uuid4().hex[:8]}"
+    namespace = f"scenario-{uuid.uuid4().hex[:8]}"
     reported = [f"== {scenario['scenario']}"]
     for side in sides:
         await side.client.create(core.NAMESPACE, {"metadata": {"name": namespace}})
@@ -185,12 +185,12 @@ async def run(arguments: argparse.Namespace) -> int:
     if arguments.chance:
         scenarios = [random_scenario(seed) for seed in range(arguments.seed, arguments.seed + arguments.chance)]
     if not scenarios:
-        sys.exit(f"stories: none has {arguments.scenario!r} in its name: see {SCENARIOS}")
+        sys.exit(f"scenarios: none has {arguments.scenario!r} in its name: see {SCENARIOS}")
     async with simulated(sides, arguments.nodes, clock):
         for side in sides:
             await side.do("kube-system", {"do": "apply -f -", "with": _rules()})
         found = await report_all(scenarios, sides, arguments)
-    print(f"stories: {len(found)} run, {sum(not differing for differing in found)} without differences")
+    print(f"scenarios: {len(found)} run, {sum(not differing for differing in found)} without differences")
     return sum(found)
 
 
@@ -198,7 +198,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("ours", type=Path)
     parser.add_argument("theirs", type=Path)
-    parser.add_argument("--story", default="", help="only stories with this text in their names")
+    parser.add_argument("--scenario", "--story", default="", help="only scenarios with this text in their names")
     parser.add_argument(
         "--ignore",
         action="append",
@@ -206,9 +206,9 @@ def main() -> None:
         help="leave out lines with this text, as of a distribution's own objects; may be repeated",
     )
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--chance", type=int, default=0, help="this many stories made up by chance, and no others")
+    parser.add_argument("--chance", type=int, default=0, help="this many random scenarios, and no others")
     parser.add_argument("--seed", type=int, default=1, help="the number of the first of them")
-    parser.add_argument("--at-once", type=int, default=8, help="how many stories run together")
+    parser.add_argument("--at-once", type=int, default=8, help="how many scenarios run together")
     sys.exit(bool(asyncio.run(run(parser.parse_args()))))
 
 
