@@ -27,6 +27,11 @@ def _start(machine: Machine) -> str:
     return machine.run(sys.executable, notify_unit.__file__, service["Environment"], "--", *command).stdout
 
 
+def _daemons(machine: Machine) -> str:
+    """The pids of containerd, without the `containerd --version` that a starting node agent runs."""
+    return machine.run("pgrep", "-f", r"^\S*containerd --config ", check=False).stdout
+
+
 def test_a_cluster_as_a_service_leaves_its_containers_alone_when_it_starts_again(tmp_path: Path) -> None:
     with laboratory(tmp_path / f"service-{os.getpid()}", a=1) as machines:
         machine = machines["a1"]
@@ -35,11 +40,11 @@ def test_a_cluster_as_a_service_leaves_its_containers_alone_when_it_starts_again
         assert "this machine does not use systemd" in rejected.stderr
         first = _start(machine)
         eventually(lambda: "Ready" in machine.kubectl("get", "nodes").split(), "a node that is Ready")
-        containerd = machine.run("pgrep", "-x", "containerd").stdout
+        containerd = _daemons(machine)
         assert containerd.strip()
         machine.run("kill", first)
         eventually(lambda: machine.run("kill", "-0", first, check=False).returncode, "the end of the service")
         assert _start(machine) != first
-        assert machine.run("pgrep", "-x", "containerd").stdout == containerd
+        assert _daemons(machine) == containerd
         machine.kajitori("down", "--purge")
-        assert machine.run("pgrep", "-x", "containerd", check=False).stdout == ""
+        assert _daemons(machine) == ""
