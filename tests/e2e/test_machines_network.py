@@ -66,7 +66,8 @@ def test_node_ports_respond_on_every_machine(web: Web) -> None:
         return ("nsenter", f"--net={router}", *command)
 
     a1, a2, b1 = (machines[name].address for name in NODES)
-    eventually(lambda: curl(outside, f"{a2}:30081"), "the node ports", 20)
+    for target in (f"{a2}:30081", *(f"{ip}:30080" for ip in (a1, a2, b1))):
+        eventually(lambda target=target: curl(outside, target), f"the node port {target}", 20)
     for client in (outside, *(machine.command for machine in machines.machines.values())):
         assert [curl(client, f"{ip}:30080").split()[:1] for ip in (a1, a2, b1)] == [["on-b1"]] * 3
     assert curl(outside, f"{a2}:30081") == "on-a2 192.168.10.1", "the policy Local keeps the client's address"
@@ -88,8 +89,9 @@ def test_a_gateway_responds_on_every_machine(web: Web) -> None:
         machine = web.machines[name]
         found = lambda machine=machine: curl(machine.command, machine.address).startswith("on-b1")  # noqa: E731
         eventually(found, f"the Gateway on {name}", 20)
-    listed = web.first.kubectl("get", "gateway", "gate", "-o", "jsonpath={.status.addresses[*].value}").split()
-    assert {web.machines[name].address for name in NODES} <= set(listed)
+    addresses = {web.machines[name].address for name in NODES}
+    listing = ("get", "gateway", "gate", "-o", "jsonpath={.status.addresses[*].value}")
+    eventually(lambda: addresses <= set(web.first.kubectl(*listing).split()), "all addresses in the status", 20)
 
 
 def test_pod_connectivity_is_restored_after_routes_are_removed(web: Web) -> None:

@@ -89,8 +89,12 @@ def test_a_deleted_pod_is_replaced_and_never_served_from(notes: Cluster) -> None
     assert load.failures == []
     addresses = {p["status"]["podIP"] for p in notes.ready_pods(WEB).values()}
     assert pod["status"]["podIP"] not in addresses
-    slices = notes.get("endpointslices", "-n", "notes", "-l", "kubernetes.io/service-name=web")["items"]
-    assert {a for s in slices for e in s["endpoints"] for a in e["addresses"]} == addresses
+
+    def endpoints() -> set[str]:
+        slices = notes.get("endpointslices", "-n", "notes", "-l", "kubernetes.io/service-name=web")["items"]
+        return {a for s in slices for e in s["endpoints"] for a in e["addresses"]}
+
+    eventually(lambda: endpoints() == addresses, "only these endpoints", 10)
 
 
 def test_the_database_survives_its_pod(notes: Cluster) -> None:
@@ -134,7 +138,7 @@ def test_a_bad_image_stops_the_rollout_and_undo_heals_it(notes: Cluster) -> None
 
         eventually(stuck, "ImagePullBackOff", 60)
         assert before <= set(notes.ready_pods(WEB))
-        assert "no-such-image:1" in notes.kubectl("events", "-n", "notes", "--types=Warning")
+        eventually(lambda: "no-such-image:1" in notes.kubectl("events", "-n", "notes", "--types=Warning"), "its event")
         notes.kubectl("rollout", "undo", "-n", "notes", "deployment/web")
         notes.kubectl("rollout", "status", "-n", "notes", "deployment/web", TIMEOUT)
         settle(notes)

@@ -76,18 +76,18 @@ class TestLife:
             return [e["conditions"]["ready"] for s in slices for e in s.get("endpoints") or ()]
 
         eventually(lambda: backends() == [False], "an endpoint that is not ready", 10)
-        assert "notReadyAddresses" in space.get("endpoints", "guarded")["subsets"][0]
+        eventually(lambda: space.get("endpoints", "guarded")["subsets"][0]["notReadyAddresses"], "Endpoints too", 10)
         space.sh("guarded", "touch /tmp/ready")
         space.ready("guarded")
         eventually(lambda: backends() == [True], "a ready endpoint", 10)
         space.sh("guarded", "rm /tmp/ready")
         eventually(lambda: backends() == [False], "the endpoint not ready again", 10)
-        assert "Readiness probe failed" in space.events("pod/guarded")
+        space.event("pod/guarded", "Readiness probe failed")
 
         space.sh("probed", "rm /tmp/started")
         eventually(lambda: state_of(space.get("pod", "probed"))["restartCount"] == 1, "a restart by the probe", 20)
-        assert "Liveness probe failed" in space.events("pod/probed")
-        assert "Killing" in space.events("pod/probed")
+        space.event("pod/probed", "Liveness probe failed")
+        space.event("pod/probed", "Killing")
         space.delete("pod/probed", "pod/guarded", "--wait=false")
 
     def test_hooks_and_a_graceful_end(self, space: Space, tmp_path: Path) -> None:
@@ -146,9 +146,9 @@ class TestLife:
         hurried = space.ended("hurried", "Failed")
         assert hurried["status"]["reason"] == "DeadlineExceeded"
         eventually(lambda: "CrashLoopBackOff" in space.kubectl("get", "pods", "crashing"), "CrashLoopBackOff", 30)
-        assert "back-off" in state_of(space.get("pod", "crashing"))["state"]["waiting"]["message"]
-        assert "Back-off restarting failed container" in space.events("pod/crashing")
-        assert space.kubectl("logs", "crashing", "--previous").strip() == "crashed"
+        eventually(lambda: "back-off" in state_of(space.get("pod", "crashing"))["state"]["waiting"]["message"], "why")
+        space.event("pod/crashing", "Back-off restarting failed container")
+        eventually(lambda: space.kubectl("logs", "crashing", "--previous", check=False) == "crashed\n", "the last log")
         done = state_of(space.ended("on-failure"))
         assert (done["restartCount"], done["state"]["terminated"]["reason"]) == (1, "Completed")
         eventually(lambda: "ErrImageNeverPull" in space.kubectl("get", "pods", "absent"), "why no image", 20)
@@ -225,7 +225,7 @@ class TestEnvironment:
             "nameserver 10.9.8.7",
         ]
         lookup = "getent ahostsv4 one.team.pods.svc.cluster.local"
-        assert member["status"]["podIP"] in space.sh("member", lookup)
+        eventually(lambda: member["status"]["podIP"] in space.sh("member", f"{lookup} || true"), "its DNS record", 10)
         space.delete("pod/member", "pod/own-dns", "--wait=false")
 
 
@@ -244,12 +244,12 @@ class TestVolumes:
                 volumes=[{"name": "host", "hostPath": {"path": "/no/such", "type": "Directory"}}]),
         )  # fmt: skip
         space.ready("shares")
-        assert space.sh("shares", "cat /s/f") == "hello"
+        eventually(lambda: space.sh("shares", "cat /s/f || true") == "hello", "the other container's file", 10)
         assert space.sh("shares", "grep ' /m ' /proc/mounts").split()[2] == "tmpfs"
         assert space.sh("shares", "head -c 2000000 /dev/zero > /m/big 2>&1 || echo full").endswith("full")
         assert space.sh("shares", "cat /h")[:2].isdigit()
         assert "Read-only" in space.sh("shares", "echo x 2>&1 > /h || true; touch /h 2>&1 || true")
-        eventually(lambda: "hostPath type check failed" in space.events("pod/no-path"), "FailedMount", 20)
+        space.event("pod/no-path", "hostPath type check failed")
         space.delete("pod/shares", "pod/no-path", "--wait=false")
 
     def test_configuration_as_files(self, space: Space) -> None:
@@ -293,7 +293,7 @@ class TestVolumes:
             pod("waits", waiting, volumes=[{"name": "late", "configMap": {"name": "late"}}]),
             pod("needs", needed, restartPolicy="Never"),
         )
-        eventually(lambda: 'configmap "late" not found' in space.events("pod/waits"), "FailedMount", 20)
+        space.event("pod/waits", 'configmap "late" not found')
         assert "FailedMount" in space.events("pod/waits")
         eventually(lambda: "CreateContainerConfigError" in space.kubectl("get", "pod", "needs"), "why not", 20)
         assert 'container "main" in pod "waits" is waiting to start: ContainerCreating' in space.fails("logs", "waits")

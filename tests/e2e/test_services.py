@@ -76,7 +76,7 @@ def resolves(space: Space, name: str) -> list[str]:
 
 def test_names_of_a_headless_service_and_its_pods(space: Space) -> None:
     ips = {p["metadata"]["name"]: p["status"]["podIP"] for p in space.all("pods", "app=web")}
-    assert resolves(space, "web") == sorted(ips.values())
+    eventually(lambda: resolves(space, "web") == sorted(ips.values()), "both pods in the DNS", 10)
     for name in ("web-0.web", "web-0.web.services", "web-0.web.services.svc", "web-0.web.services.svc.cluster.local"):
         assert resolves(space, name) == [ips["web-0"]]
     assert resolves(space, f"web-7.web.{WHOLE}") == ["ENOTFOUND"]
@@ -133,6 +133,7 @@ def test_external_names_and_servers_outside(space: Space) -> None:
         )
         space.apply(service("outside"), outside, alias)
         eventually(lambda: asks(space, "http://outside") == ["outside"], "the server outside", 10)
+        eventually(lambda: resolves(space, f"alias.{WHOLE}") != ["ENOTFOUND"], "the alias in the DNS", 10)
         assert asks(space, "http://alias:8080") == ["web-0"]
     finally:
         server.shutdown()
@@ -196,7 +197,8 @@ class TestIngress:
             self.ingress("paths", self.rule("one.test", *paths), self.rule("*.wild.test", ("/", "Prefix", "blue"))),
             self.ingress("other", self.rule("two.test", ("/only", "Prefix", "red"))),
         )
-        eventually(lambda: self.through(space, "one.test") == (200, "red"), "the first host", 15)
+        eventually(lambda: self.through(space, "two.test", "/only") == (200, "red"), "the second Ingress", 15)
+        eventually(lambda: self.through(space, "one.test", "/sub") == (200, "blue"), "the second backend", 15)
         expected = {
             ("one.test", "/sub"): "blue", ("one.test", "/sub/x?y"): "blue", ("one.test", "/subway"): "red",
             ("one.test", "/exact"): "blue", ("one.test", "/exact/x"): "red",

@@ -76,7 +76,7 @@ def test_a_daemon_set_runs_on_the_node_whatever_its_taints(space: Space) -> None
         space.apply(obj("DaemonSet", "everywhere", "apps/v1", spec=spec), pod("outside"))
         space.kubectl("rollout", "status", "daemonset/everywhere", TIMEOUT)
         assert [p["spec"]["nodeName"] for p in space.all("pods", "app=everywhere")] == ["node-1"]
-        eventually(lambda: "untolerated taint" in space.events("pod/outside"), "why the other pod waits", 20)
+        space.event("pod/outside", "untolerated taint")
     finally:
         space.kubectl("taint", "node", "node-1", "mine-")
     space.ready("outside")
@@ -95,7 +95,7 @@ def test_a_no_execute_taint_evicts_what_does_not_tolerate_it(space: Space) -> No
     space.kubectl("taint", "node", "node-1", "fire=yes:NoExecute")
     try:
         space.gone("pod", "leaves")
-        assert "TaintManagerEviction" in space.events("pod/leaves")
+        space.event("pod/leaves", "TaintManagerEviction")
         space.gone("pod", "lingers")
         assert condition(space.get("pod", "stays"), "Ready")["status"] == "True"
     finally:
@@ -148,8 +148,7 @@ def test_the_autoscaler_follows_the_load(space: Space) -> None:
     space.apply(obj("Deployment", "busy", "apps/v1", spec=spec))
     space.kubectl("autoscale", "deployment", "busy", "--cpu=50%", "--min=1", "--max=2")
     eventually(lambda: space.get("deployment", "busy")["spec"]["replicas"] == 2, "two replicas", 90)
-    found = space.get("hpa", "busy")
-    assert found["status"]["desiredReplicas"] == 2
+    found = space.until("hpa", "busy", "status.desiredReplicas", "2")
     assert condition(found, "ScalingActive")["status"] == "True"
     assert "cpu: " in space.kubectl("get", "hpa", "busy")
     space.delete("hpa/busy", "deployment/busy", "--wait=false")

@@ -106,6 +106,10 @@ class Space:
     def events(self, name: str) -> str:
         return self.kubectl("events", "--for", name)
 
+    def event(self, name: str, text: str) -> None:
+        """Wait for an event with this text. Components send events in the background, so they can follow their cause."""
+        eventually(lambda: text in self.events(name), f"an event of {name} with {text!r}", 20)
+
 
 @contextmanager
 def namespace(cluster: Cluster, name: str) -> Iterator[Space]:
