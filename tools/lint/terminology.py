@@ -56,6 +56,7 @@ _STANDARD_IN = {
     # The method of files.
     "tell": r"termination_message",
     "refusal": r"scheduler|lab/",
+    "refused": r"scheduler/",
 }
 """For a word, the paths in which it is the right one."""
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")

@@ -191,7 +191,7 @@ class Profile:
         """The reasons of the first filter that rejects one node."""
         return next((reasons for _, reasons in self.filtering.rejecting(pod, row, cluster)), Counter())
 
-    def remedy(self, pod: PodView, rejection: Decision, cluster: Cluster, rng: random.Random) -> Remedy:
+    def remedy(self, pod: PodView, refusal: Decision, cluster: Cluster, rng: random.Random) -> Remedy:
         """A way to free capacity for a pod that the decision rejected."""
         if not len(cluster.nodes):
             return Remedy(node="")
@@ -199,7 +199,7 @@ class Profile:
         node: str | None = None
         for plugin in self.of(PostFilter):
             try:
-                found = plugin.remedy(pod, rejection, cluster, self, rng)
+                found = plugin.remedy(pod, refusal, cluster, self, rng)
             except Exception as error:
                 raise PluginError("PostFilter", plugin, error) from error
             if found.node or found.final or found.action:

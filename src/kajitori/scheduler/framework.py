@@ -138,9 +138,9 @@ class Filter(Plugin):
         """The reasons why that node was rejected."""
         return [self.refusal]
 
-    def reasons(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Counter[str]:
+    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
         """How many of the rejected nodes were rejected for each reason."""
-        rows = np.flatnonzero(rejected)
+        rows = np.flatnonzero(refused)
         if type(self).reason is Filter.reason:
             return Counter({self.refusal: len(rows)})
         return Counter(reason for row in rows.tolist() for reason in self.reason(pod, row, cluster))
@@ -156,9 +156,9 @@ class Filter(Plugin):
         """
         return None
 
-    def helped_by_preemption(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Mask:
+    def helped_by_preemption(self, pod: PodView, refused: Mask, cluster: Cluster) -> Mask:
         """The rejected nodes that may become feasible when pods leave."""
-        return rejected if self.yields_to_preemption else np.zeros_like(rejected)
+        return refused if self.yields_to_preemption else np.zeros_like(refused)
 
 
 class NodeFilter(Filter):
@@ -276,7 +276,7 @@ class PostFilter(Plugin):
     """Looks for a way to free capacity when no node is feasible."""
 
     def remedy(
-        self, pod: PodView, rejection: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
+        self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
         """The first remedy that names a node counts. Changes made to the cluster for trial must be undone."""
         raise NotImplementedError

@@ -107,7 +107,7 @@ class Space:
         return self.kubectl("events", "--for", name)
 
     def event(self, name: str, text: str) -> None:
-        """Wait for an event with this text. Components send events in the background, so they can follow their cause."""
+        """Wait for an event with this text. Components send events in the background, so they can be late."""
         eventually(lambda: text in self.events(name), f"an event of {name} with {text!r}", 20)
 
 

@@ -63,8 +63,8 @@ class ResourceFilter(Filter):
     def alike(self, pod: PodView) -> Hashable:
         return self.asked(pod), pod.priority
 
-    def reasons(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Counter[str]:
-        rows = np.flatnonzero(rejected)
+    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
+        rows = np.flatnonzero(refused)
         found: Counter[str] = Counter()
         for resource, asked in self.asked(pod):
             short = int(np.count_nonzero(~_fits(cluster.nodes, resource, asked, rows)))
@@ -72,9 +72,9 @@ class ResourceFilter(Filter):
                 found[_shortage(resource)] = short
         return found
 
-    def helped_by_preemption(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Mask:
+    def helped_by_preemption(self, pod: PodView, refused: Mask, cluster: Cluster) -> Mask:
         """Every rejected node except those that are too small even when empty."""
-        helped = rejected.copy()
+        helped = refused.copy()
         for resource, asked in self.asked(pod):
             if resource != "pods":
                 helped &= cluster.nodes.limit_of(resource) >= asked

@@ -83,10 +83,10 @@ class DynamicResources(PreEnqueue, NodeFilter, PostFilter, Score, Reserve, PreBi
         return event.claim in claim_keys(pod) or not cluster.nodes.delegated.isdisjoint(pod.requests)
 
     def remedy(
-        self, pod: PodView, rejection: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
+        self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
         """Deallocate a claim that ties the pod to nodes where it does not fit, unless another pod uses the claim."""
-        if self.name in rejection.unasked:
+        if self.name in refusal.unasked:
             # Upstream's message for a plugin that was not asked before; people search for these words.
             return Remedy("not found", final=True)
         claims: PodClaims | None = pod.state.get(self.name)

@@ -152,9 +152,9 @@ class NodeAffinity(Filter, Score):
         mask: Mask = nodes.while_nodes_stay(("added", repr(terms)), lambda: rows_of_terms(terms, nodes))
         return mask
 
-    def reasons(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Counter[str]:
+    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
         added = self._added(cluster.nodes)
-        return first_reasons(rejected, [] if added is None else [(self.enforced, added)], self.refusal)
+        return first_reasons(refused, [] if added is None else [(self.enforced, added)], self.refusal)
 
     def alike(self, pod: PodView) -> Hashable:
         return pod.node_rules

@@ -40,18 +40,18 @@ class InterPodAffinity(Filter, Score):
             term.matches(pod, cluster.namespaces) for term in there.required_anti_affinity
         )
 
-    def reasons(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Counter[str]:
+    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
         own = (
             ("node(s) didn't match pod affinity rules", self._affinity(pod, cluster)),
             ("node(s) didn't match pod anti-affinity rules", self._anti(pod, cluster)),
         )
         asked = [(reason, mask) for reason, mask in own if mask is not None]
-        return first_reasons(rejected, asked, "node(s) didn't satisfy existing pods anti-affinity rules")
+        return first_reasons(refused, asked, "node(s) didn't satisfy existing pods anti-affinity rules")
 
-    def helped_by_preemption(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Mask:
+    def helped_by_preemption(self, pod: PodView, refused: Mask, cluster: Cluster) -> Mask:
         """Only for nodes where affinity is met: evicting pods cannot bring the pods that it requires."""
         affinity = self._affinity(pod, cluster)
-        return rejected if affinity is None else rejected & affinity
+        return refused if affinity is None else refused & affinity
 
     def _affinity(self, pod: PodView, cluster: Cluster) -> Mask | None:
         terms = pod.required_affinity

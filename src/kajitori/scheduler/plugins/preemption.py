@@ -16,6 +16,6 @@ class DefaultPreemption(PostFilter):
         self._enough = enough or CandidateLimit()
 
     def remedy(
-        self, pod: PodView, rejection: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
+        self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
-        return preempt(pod, rejection, cluster, profile, cluster.budgets.values(), rng, self._enough)
+        return preempt(pod, refusal, cluster, profile, cluster.budgets.values(), rng, self._enough)

@@ -127,16 +127,16 @@ class PodTopologySpread(Filter, Score):
         then_and_now = (labels_of(event.before) if event.before else {}, cluster.nodes.labels[row])
         return any(all(term.topology_key in labels for term in hard) for labels in then_and_now)
 
-    def reasons(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Counter[str]:
+    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
         allowed: list[tuple[str, Mask]] = []
         for constraint, within_skew in self._allowed(pod, cluster):
             labelled = cluster.nodes.label_column(constraint.term.topology_key) != ABSENT
             allowed += [(self.no_label, labelled), (self.refusal, within_skew)]
-        return first_reasons(rejected, allowed, self.refusal)
+        return first_reasons(refused, allowed, self.refusal)
 
-    def helped_by_preemption(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Mask:
+    def helped_by_preemption(self, pod: PodView, refused: Mask, cluster: Cluster) -> Mask:
         """The nodes whose first failing constraint fails by its skew, not by a missing label."""
-        helped, left = np.zeros_like(rejected), rejected
+        helped, left = np.zeros_like(refused), refused
         for constraint, within_skew in self._allowed(pod, cluster):
             left = left & (cluster.nodes.label_column(constraint.term.topology_key) != ABSENT)
             helped |= left & ~within_skew

@@ -42,9 +42,9 @@ class VolumeRestrictions(Filter):
             return np.zeros(cluster.nodes.rows, bool)
         return self._free_disks(pod, cluster.nodes) if pod.disks else None
 
-    def reasons(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Counter[str]:
+    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
         disks = [(self.disk_taken, self._free_disks(pod, cluster.nodes))] if pod.disks else []
-        return first_reasons(rejected, disks, self.refusal)
+        return first_reasons(refused, disks, self.refusal)
 
     def helped_by(self, pod: PodView, event: Event, cluster: Cluster) -> bool:
         if event.claim is not None:

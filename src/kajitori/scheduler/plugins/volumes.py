@@ -52,11 +52,11 @@ class VolumeBinding(Filter, Reserve, PreBind):
     def helped_by(self, pod: PodView, event: Event, cluster: Cluster) -> bool:
         return event.claim is None or (event.claim.namespace == pod.namespace and event.claim.name in pod.claims)
 
-    def reasons(self, pod: PodView, rejected: Mask, cluster: Cluster) -> Counter[str]:
+    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
         """Counts every reason that a node was rejected for; it may have several."""
         lacking: dict[str, Mask] = {}
         for reason, allowed in self._verdicts(pod, cluster):
-            lacking[reason] = lacking.get(reason, False) | (rejected & ~allowed)
+            lacking[reason] = lacking.get(reason, False) | (refused & ~allowed)
         return +Counter({reason: int(np.count_nonzero(mask)) for reason, mask in lacking.items()})
 
     def _verdicts(self, pod: PodView, cluster: Cluster) -> list[tuple[str, Mask]]:
