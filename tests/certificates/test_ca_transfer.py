@@ -5,6 +5,7 @@ import fcntl
 import threading
 from collections.abc import Callable
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -13,10 +14,11 @@ from kajitori.apiserver.authn import pki_files
 from kajitori.apiserver.authn.rotation import CAS, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
 from kajitori.certificates.ca_followers import WANTED, annotate, fingerprint, lead
-from kajitori.certificates.ca_rotation import CARotation, take_lead
+from kajitori.certificates.ca_rotation import CONTROL_PLANE_TIMEOUT_S, CARotation, take_lead
 from kajitori.certificates.ca_transfer import _take_over, install, publish, seal, withdraw
 from kajitori.certificates.rotation_lock import changing_cas
 from kajitori.cli.interface import CommandError
+from kajitori.client.interface import Disconnected
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock
@@ -126,6 +128,19 @@ def test_a_new_leader_continues_the_stage_that_its_supervisor_is_installing(tmp_
             return len(await stages)
 
     assert asyncio.run(main()) == 2
+
+
+def test_a_rotation_gives_up_on_a_control_plane_that_stays_down(tmp_path: Path) -> None:
+    async def main() -> None:
+        client, clock = mock.Mock(get=mock.AsyncMock(side_effect=Disconnected("no route"))), VirtualClock()
+        stages = asyncio.ensure_future(take_lead(client, Layout(tmp_path), ClusterRecord(nodes=1), clock))
+        await clock.advance(CONTROL_PLANE_TIMEOUT_S - 1)
+        assert not stages.done()
+        await clock.advance(2)
+        with pytest.raises(CommandError, match=r"no route.*run this again"):
+            await stages
+
+    asyncio.run(main())
 
 
 def test_another_server_resumes_an_interrupted_rotation(tmp_path: Path) -> None:

@@ -38,6 +38,7 @@ from kajitori.kit.clock import Clock, SystemClock
 TAKEN_UP_S = CHECK_INTERVAL_S + 2.0
 """The time in which running clients pick up the files of a step."""
 LOCAL_TIMEOUT_S = 120.0
+CONTROL_PLANE_TIMEOUT_S = 600.0
 _POLL_S = 0.5
 T = TypeVar("T")
 
@@ -141,12 +142,17 @@ async def _locked(layout: Layout, act: Callable[[], T]) -> T:
 
 
 async def _retrying(request: Callable[[], Awaitable[T]], clock: Clock) -> T:
-    """Repeat a request until it succeeds: the API server or etcd may be loading new certificates."""
-    reported = False
+    """Repeat a request that fails: the API server or etcd may be loading new certificates. Raises CommandError."""
+    reported, until_s = False, clock.monotonic() + CONTROL_PLANE_TIMEOUT_S
     while True:
         try:
             return await request()
         except (StatusError, Disconnected, CommandError) as error:
+            if clock.monotonic() >= until_s:
+                raise CommandError(
+                    f"the control plane has not responded for {CONTROL_PLANE_TIMEOUT_S:g} s ({error}): see "
+                    "`kajitori status`, then run this again to continue the rotation"
+                ) from error
             if not reported:
                 progress(f"   waiting for the control plane ({error})")
                 reported = True
