@@ -68,6 +68,11 @@ _WHY_ROLES = {
         ("watch why.kajitori.io queries", "create why.kajitori.io answers"),
     ),
 }
+# metrics-server installs this role, and the built-in metrics API replaces that server.
+_METRICS_READER = {
+    "labels": ["aggregate-to-admin", "aggregate-to-edit", "aggregate-to-view"],
+    "rules": ["get,list,watch metrics.k8s.io pods,nodes"],
+}
 # Node agents watch for deleted local-path volumes to remove their directories. The node authorizer allows each of them
 # to remove the finalizer, because it knows the volume's node.
 _LOCAL_PATH = "system:kajitori:local-path"
@@ -144,6 +149,7 @@ def policy(*, pod_groups: bool = False) -> Iterator[tuple[Resource, Object]]:
     for name, (subject, rules) in _WHY_ROLES.items():
         table["clusterRoles"][name] = {"rules": list(rules)}
         table["clusterRoleBindings"][name] = {"role": name, "subjects": [subject]}
+    table["clusterRoles"]["system:aggregated-metrics-reader"] = _METRICS_READER
     table["clusterRoles"][_LOCAL_PATH] = {"rules": list(_LOCAL_PATH_RULES)}
     table["clusterRoleBindings"][_LOCAL_PATH] = {"role": _LOCAL_PATH, "subjects": ["Group system:nodes"]}
     enforcing = ["Group system:nodes", "User system:kube-proxy"]
