@@ -10,6 +10,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -19,6 +20,7 @@ from kajitori.app.commands.history import history
 from kajitori.app.test_cluster.fault_rules import ERRORS, FIELDS, read_rule
 from kajitori.cli.interface import WhyOptions
 from kajitori.client.blocking import ApiFailure, BlockingClient
+from kajitori.client.kubeconfig import Impersonation
 from kajitori.host.kubectl import kubectl_path
 from kajitori.testing.pool import Cluster, ClusterPool
 from kajitori.testing.waiting import holds
@@ -180,6 +182,22 @@ data:
         used = cluster.kubectl("top", "pods", "--no-headers").split()
         assert used[1:3] == ["250m", "64Mi"]
         assert cluster.kubectl("top", "nodes", "--no-headers").split()[1:3] == ["500m", "12%"]
+
+
+def test_the_blocking_client_impersonates_as_its_kubeconfig_says(cluster):
+    access = replace(cluster.client.access, impersonated=Impersonation("ann", groups=("red", "blue")))
+    with closing(BlockingClient(access)) as client:
+        review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
+        user = client.request("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", review)["status"]["userInfo"]
+        assert (user["username"], user["groups"]) == ("ann", ["red", "blue", "system:authenticated"])
+        with pytest.raises(ApiFailure, match='User "ann" cannot list'):
+            client.all("configmaps")
+
+
+@pytest.mark.parametrize("role", ["view", "edit", "admin"])
+def test_the_default_roles_can_read_metrics(shared_cluster, role):
+    rules = shared_cluster.client.get("clusterrole", role)["rules"]
+    assert any("metrics.k8s.io" in each["apiGroups"] and "pods" in each["resources"] for each in rules)
 
 
 def test_faults_by_rule(cluster_pool):

@@ -19,6 +19,7 @@ from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
 from kajitori.api.manifests import Manifests, objects_in
+from kajitori.client.credentials import impersonation_headers
 from kajitori.client.kubeconfig import ClusterAccess
 
 DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
@@ -66,7 +67,7 @@ class BlockingClient:
     def __init__(self, access: ClusterAccess, headers: Mapping[str, str] | None = None) -> None:
         """`headers` are sent with every request."""
         self.access = access
-        self._headers = dict(headers or {})
+        self._headers = {**impersonation_headers(access), **(headers or {})}
         self._url = urlsplit(access.server)
         self._context = _context_of(access) if self._url.scheme == "https" else None
         self._kinds: list[Kind] = []
@@ -92,13 +93,17 @@ class BlockingClient:
         return reply
 
     def _exchange(
-        self, method: str, path: str, data: bytes | None, headers: dict[str, str]
+        self, method: str, path: str, data: bytes | None, headers: Mapping[str, str | tuple[str, ...]]
     ) -> tuple[http.client.HTTPResponse, bytes]:
         """A GET is repeated once, because the server may close an idle connection at any moment."""
         for is_last in (method != "GET", True):
             connection = self._connection()
             try:
-                connection.request(method, path, data, headers)
+                connection.putrequest(method, path)
+                for name, values in {**headers, "Content-Length": str(len(data or b""))}.items():
+                    for value in (values,) if isinstance(values, str) else values:
+                        connection.putheader(name, value)
+                connection.endheaders(data)
                 response = connection.getresponse()
                 return response, response.read()
             except (OSError, http.client.HTTPException):
