@@ -1,6 +1,7 @@
 """The arguments of `kajitori history` and of `kajitori why` for traffic."""
 
 import json
+from dataclasses import replace
 from unittest import mock
 
 import pytest
@@ -14,10 +15,25 @@ def test_an_object_is_looked_up_in_the_journal_and_kinds_are_compared(capsys):
     application = mock.Mock(**{"object_history.return_value": {"items": []}, "history.return_value": []})
     assert kajitori("history", "deploy/web", "-n", "shop", "--since", 5, "-o", "json", application=application) == 0
     options, query = application.object_history.call_args.args
-    assert (options.namespace, query) == ("shop", HistoryQuery("deploy", "web", 5, 0, 50, False))
+    assert (options.namespace, query) == ("shop", HistoryQuery(("deploy",), "web", 5, 0, 50, False))
     assert json.loads(capsys.readouterr().out) == {"items": []}
     assert kajitori("history", "--since", 5, "deployments", "pods", application=application) == 0
     assert application.history.call_args.args[1:] == ("5", "", ("deployments", "pods"))
+
+
+@pytest.mark.parametrize(
+    ("words", "fields"),
+    [
+        ("-n shop --since 10m", {"since_s": -600}),
+        ("--since 1h30m --until 1.5m pods", {"since_s": -5400, "until_s": -90, "kinds": ("pods",)}),
+        ("-A --since 1970-01-02T09:00:00+09:00", {"since_s": 86400, "all_namespaces": True}),
+        ("-n shop --since 7 --actor user", {"since": 7, "actor": "user"}),
+    ],
+)
+def test_a_namespace_or_a_time_lists_changes(words, fields):
+    application = mock.Mock(**{"object_history.return_value": {}})
+    assert kajitori("history", *words.split(), "-o", "json", application=application) == 0
+    assert application.object_history.call_args.args[1] == replace(HistoryQuery((), "", 0, 0, 50, False), **fields)
 
 
 def test_urls_and_connections_are_explained(capsys):
@@ -37,7 +53,13 @@ def test_urls_and_connections_are_explained(capsys):
         "history a/b/c",
         "history deploy/web pods",
         "history deploy/web --since yesterday",
-        "history -n shop deployments",
+        "history -n shop -A",
+        "history -A deploy/web",
+        "history --since 10x",
+        "history --since 0m",
+        "history --erase",
+        "history --erase pods deployments",
+        "history --erase deploy/web --since 10m",
         "why pod/web --to db",
         "why deployment/web --to db:1",
         "why pod/web --protocol UDP",

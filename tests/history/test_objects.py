@@ -3,15 +3,15 @@
 import pytest
 
 from kajitori.api.kinds import apps, core
-from kajitori.history.objects import object_history
+from kajitori.history.objects import Selection, object_history, recent_changes
 from kajitori.history.text import render
+from kajitori.testing.simulated import simulated_cluster
 from tests.support.apiserver.journal import asynchronous, config_map, journaled, set_data
-from tests.support.why import workload
+from tests.support.why import grant, workload
 
 
 async def printed(client, kind, name, **options):
-    defaults = {"after": 0, "before": 0, "limit": 50, "with_status": False}
-    return render(await object_history(client, kind, name, "default", **defaults | options))
+    return render(await object_history(client, kind, name, "default", Selection(**options)))
 
 
 @asynchronous
@@ -51,3 +51,72 @@ async def test_values_cannot_control_the_terminal():
         text = await printed(alice, "cm", "c")
     assert "      -b\n      + [2Jb forged\n" in text
     assert all(line.isprintable() and len(line) < 300 for line in text.split("\n"))
+
+
+@asynchronous
+async def test_it_shows_what_a_deleted_object_contained():
+    async with journaled() as (_, alice):
+        await alice.create(core.CONFIG_MAP, config_map("c", color="red"))
+        await set_data(alice, "c", color="blue\x1b[2J")
+        await alice.delete(core.CONFIG_MAP, "c", "default")
+        await alice.create(core.SECRET, {"metadata": {"name": "s"}, "stringData": {"key": "hidden"}}, "default")
+        await alice.delete(core.SECRET, "s", "default")
+        found = await object_history(alice, "cm", "c", "default", Selection())
+        secret = await object_history(alice, "secret", "s", "default", Selection())
+    created, updated, deleted = found["items"]
+    assert (created["after"]["data"], deleted["before"]["data"]) == ({"color": "red"}, {"color": "blue\x1b[2J"})
+    assert not updated.keys() & {"before", "after"}
+    assert "    color: red" not in render(found) and '    color: "blue\\e[2J"' in render(found)
+    assert "    color: red" in render(found, with_content=True)
+    assert "key" in str(secret) and "hidden" not in str(secret) and "aGlkZGVu" not in str(secret)
+
+
+@asynchronous
+async def test_the_changes_of_a_namespace_are_selected_by_time_and_kind():
+    async def names(*kinds, namespace="default", **options):
+        found = await recent_changes(alice, kinds, namespace, Selection(**options))
+        return [change["name"] for change in found["items"]], found["more"]
+
+    async with journaled() as (server, alice):
+        for name in ("early", "middle"):
+            await alice.create(core.CONFIG_MAP, config_map(name))
+            await server.clock.advance(600)
+        await alice.create(apps.DEPLOYMENT, workload("Deployment", "web", 1), "default")
+        await alice.create(core.CONFIG_MAP, config_map("elsewhere", "shop"))
+        await alice.create(core.CONFIG_MAP, config_map("late"))
+        assert await names(since_s=-900) == (["middle", "web", "late"], False)
+        assert await names(since_s=-900, until_s=-300) == (["middle"], False)
+        assert await names(until_s=server.clock.now() - 900) == (["early"], False)
+        assert await names(until_s=-86400) == ([], False)
+        assert await names("cm", namespace="", since_s=-60) == (["elsewhere", "late"], False)
+        assert await names("cm", "deploy", "configmaps", limit=2) == (["web", "late"], True)
+        assert await names(actor="controller") == ([], False)
+        text = render(await recent_changes(alice, ["deploy"], "default", Selection()))
+    assert text.splitlines()[::2] == [
+        "Namespace default",
+        "2027-01-15T08:20:00.000Z  Deployment web created by alice with kubectl  (revision 4)",
+    ]
+
+
+@asynchronous
+async def test_objects_of_a_deleted_crd_keep_their_history():
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    names = {"kind": "Widget", "plural": "widgets", "shortNames": ["wg"]}
+    spec = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]}
+    crd = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "spec": spec}
+    reader = grant("ann", ["list"], "widgets", "default")
+    reader[0]["rules"][0]["apiGroups"] = ["example.com"]
+    async with simulated_cluster(1, journal=True) as cluster:
+        await cluster.apply([crd | {"metadata": {"name": "widgets.example.com"}}, *reader])
+        await cluster.advance(5)
+        await cluster.apply([{"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w"}}])
+        await cluster.client.raw(
+            "DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com"
+        )
+        await cluster.advance(30)
+        assert (await cluster.client.raw("GET", "/apis/example.com/v1"))[0] == 404
+        for client, word in ((cluster.client, "wg"), (cluster.client_of("ann"), "widgets.example.com")):
+            text = await printed(client, word, "w")
+            assert text.startswith("Widget default/w\n") and "deleted" in text
+        with pytest.raises(LookupError, match=r"give PLURAL\.GROUP"):
+            await printed(cluster.client_of("ann"), "wg", "w")

@@ -254,6 +254,11 @@ class Kajitori:
 
         return history_of(options, query)
 
+    def erase_history(self, options: WhyOptions, kind: str, name: str) -> Mapping[str, Any]:
+        from kajitori.app.commands.object_history import erase
+
+        return erase(options, kind, name)
+
     def history(
         self, options: WhyOptions, since: str, until: str, kinds: Sequence[str]
     ) -> Iterator[reports.ObjectChange]:

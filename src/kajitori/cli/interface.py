@@ -117,14 +117,19 @@ class WhyOptions:
 
 @dataclass(frozen=True, slots=True)
 class HistoryQuery:
-    """The changes of an object after the revision `since`, up to and including `until`; 0 sets no bound."""
+    """The changes after the revision `since`, up to and including `until`; 0 sets no bound. With a name, they are those
+    of one object. A time is in seconds since the epoch or, if it is negative, before the present."""
 
-    kind: str
+    kinds: tuple[str, ...]
     name: str
     since: int
     until: int
     limit: int
     with_status: bool
+    since_s: float | None = None
+    until_s: float | None = None
+    actor: str = ""
+    all_namespaces: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,7 +253,9 @@ class Application(Protocol):
         """The cluster's current revision."""
 
     def object_history(self, options: WhyOptions, query: HistoryQuery) -> Mapping[str, Any]:
-        """The changes of one object, from the journal."""
+        """The changes of one object or of a namespace, from the journal."""
+
+    def erase_history(self, options: WhyOptions, kind: str, name: str) -> Mapping[str, Any]: ...
 
     def history(
         self, options: WhyOptions, since: str, until: str, kinds: Sequence[str]

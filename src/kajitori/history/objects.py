@@ -1,50 +1,121 @@
-"""The history of one object, as `kajitori history KIND/NAME` shows it."""
+"""The changes of one object or of a namespace, as `kajitori history` shows them."""
 
 import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
 
-import orjson
-
-from kajitori.api.errors import StatusError
 from kajitori.api.kinds.journal import LIMIT_MAX
 from kajitori.api.meta import Object
-from kajitori.client.blocking import DISCOVERY, Kind, kinds_of
+from kajitori.api.times import micro_timestamp, parse_timestamp
 from kajitori.client.interface import Client
-from kajitori.history.reading import changes
+from kajitori.history import reading
+from kajitori.history.kinds import find_kind, resource_of
 
 _PAGES_MAX = 20
 
 
-async def object_history(
-    client: Client, kind: str, name: str, namespace: str, *, after: int, before: int, limit: int, with_status: bool
-) -> Object:
+@dataclass(frozen=True, slots=True)
+class Selection:
+    """Revisions are exclusive, and 0 sets no bound. A time is in seconds since the epoch or, if it is negative, before
+    the server's present. `actor` is a type of author, or empty for all."""
+
+    after: int = 0
+    before: int = 0
+    since_s: float | None = None
+    until_s: float | None = None
+    actor: str = ""
+    limit: int = 50
+    with_status: bool = False
+
+
+class _Found(NamedTuple):
+    """The newest changes first. `omitted` has the revisions of the status updates that were left out."""
+
+    items: list[Object]
+    omitted: list[int]
+    gaps: list[Object]
+    more: bool
+
+
+async def object_history(client: Client, kind: str, name: str, namespace: str, selection: Selection) -> Object:
     """The newest `limit` changes, the oldest of them first. `omitted` counts the status updates that were left out.
 
     `kind` is a word as kubectl accepts it. Raises LookupError for an unknown one, and the errors of `changes`.
     """
-    found = await _kind(client, kind)
-    resource = f"{found.plural}.{found.api_version.rpartition('/')[0]}".rstrip(".")
+    found = await find_kind(client, kind, namespace)
     namespace = namespace if found.namespaced else ""
-    items, omitted, more = list[Object](), 0, False
+    items, omitted, gaps, more = await _newest(client, namespace, resource_of(found), name, selection)
+    # Nothing is missing from before the object was created, or from before the first change that is shown.
+    floor = items[-1]["revision"] if items and (more or items[-1]["type"] == "created") else 0
+    about = {"kind": found.kind, "namespace": namespace, "name": name, "more": more, "omitted": len(omitted)}
+    return {**about, "gaps": [gap for gap in gaps if gap["toRevision"] >= floor], "items": items[::-1]}
+
+
+async def recent_changes(client: Client, kinds: Sequence[str], namespace: str, selection: Selection) -> Object:
+    """The same for all objects of these kinds, or of all kinds that the user may list. Without a namespace, this covers
+    the whole cluster."""
+    named = [await find_kind(client, kind, namespace) for kind in kinds]
+    places = {resource_of(kind): namespace if kind.namespaced else "" for kind in named} or {"": namespace}
+    found = [await _newest(client, place, resource, "", selection) for resource, place in places.items()]
+    every = sorted((change for each in found for change in each.items), key=lambda change: change["revision"])
+    items, more = every[-selection.limit :], len(every) > selection.limit or any(each.more for each in found)
+    floor = items[0]["revision"] if items and more else 0
+    omitted = sum(revision > floor for each in found for revision in each.omitted)
+    gaps = {tuple(gap.values()): gap for each in found for gap in each.gaps if gap["toRevision"] >= floor}
+    return {"namespace": namespace, "more": more, "omitted": omitted, "gaps": list(gaps.values()), "items": items}
+
+
+async def erase_history(client: Client, kind: str, name: str, namespace: str) -> Object:
+    """Without a name, this erases the history of all objects of the kind in the namespace."""
+    found = await find_kind(client, kind, namespace)
+    return await reading.erase(client, namespace if found.namespaced else "", resource_of(found), name)
+
+
+async def _newest(client: Client, namespace: str, resource: str, name: str, selection: Selection) -> _Found:
+    since, until = [await _time(client, namespace, each) for each in (selection.since_s, selection.until_s)]
+    items, omitted, before, more = list[Object](), list[int](), selection.before, False
     gaps: list[Object] | None = None
     for _ in range(_PAGES_MAX):
-        page_limit = min(LIMIT_MAX, max(limit + 1, 200))
-        page = await changes(client, namespace, resource, name, after=after, before=before, limit=page_limit)
+        page = await reading.changes(
+            client,
+            namespace,
+            resource,
+            name,
+            after=selection.after,
+            before=before,
+            limit=min(LIMIT_MAX, max(selection.limit + 1, 200)),
+            detail="states",
+            actor=selection.actor,
+            since_time=since,
+            until_time=until,
+        )
         gaps, more = page["gaps"] if gaps is None else gaps, page["more"]
         for change in page["items"]:
-            if len(items) == limit:
+            if len(items) == selection.limit:
                 more = True
                 break
             before = change["revision"]
-            if with_status or not _is_status_update(change):
-                items.append(change)
+            if selection.with_status or not _is_status_update(change):
+                items.append(_with_content(change))
             else:
-                omitted += 1
-        if len(items) == limit or not more:
+                omitted.append(before)
+        if len(items) == selection.limit or not more:
             break
-    # Nothing is missing from before the object was created, or from before the first change that is shown.
-    floor = before if more or (items and items[-1]["type"] == "created") else 0
-    about = {"kind": found.kind, "namespace": namespace, "name": name, "more": more, "omitted": omitted}
-    return {**about, "gaps": [gap for gap in gaps or () if gap["toRevision"] >= floor], "items": items[::-1]}
+    return _Found(items, omitted, gaps or [], more)
+
+
+async def _time(client: Client, namespace: str, time_s: float | None) -> str:
+    """The server's clock decides what was ten minutes ago."""
+    if time_s is not None and time_s < 0:
+        time_s += parse_timestamp((await reading.changes(client, namespace, limit=1, detail="none"))["time"])
+    return "" if time_s is None else micro_timestamp(max(time_s, 0.0))
+
+
+def _with_content(change: Object) -> Object:
+    """Keeps the object that was created or deleted. The differences describe an update."""
+    kept = {"created": "after", "deleted": "before"}.get(change["type"])
+    return {field: value for field, value in change.items() if field == kept or field not in ("before", "after")}
 
 
 def is_of_status(difference: Object) -> bool:
@@ -54,16 +125,3 @@ def is_of_status(difference: Object) -> bool:
 def _is_status_update(change: Object) -> bool:
     """A write to the status subresource can also change labels and annotations."""
     return change["subresource"] == "status" and all(map(is_of_status, change["changes"] or ()))
-
-
-async def _kind(client: Client, word: str) -> Kind:
-    for path in ("/api", "/apis"):
-        code, _, body = await client.raw("GET", path, headers={"Accept": DISCOVERY})
-        if code != 200:
-            is_status = body.startswith(b"{")
-            raise StatusError.from_status(orjson.loads(body) if is_status else {"message": f"GET {path}: {code}"})
-        for group in orjson.loads(body).get("items") or ():
-            for kind in kinds_of(group):
-                if kind.is_named(word):
-                    return kind
-    raise LookupError(f"the server has no kind {word}: see `kajitori kubectl api-resources`")

@@ -6,7 +6,7 @@ from urllib.parse import quote, urlencode
 import orjson
 
 from kajitori.api.errors import StatusError
-from kajitori.api.kinds.journal import CHANGE, GROUP, SNAPSHOT
+from kajitori.api.kinds.journal import CHANGE, ERASURE, GROUP, SNAPSHOT
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
@@ -28,29 +28,38 @@ async def changes(
     oldest_first: bool = False,
     detail: Literal["none", "changes", "states"] = "changes",
     actor: str = "",
+    since_time: str = "",
+    until_time: str = "",
 ) -> Object:
-    """One page of the changes between two revisions. `resource` is a plural with its group, like `deployments.apps`."""
+    """One page of the changes between two revisions, and between two RFC 3339 times. `resource` is a plural with its
+    group, like `deployments.apps`."""
     selection = {"resource": resource, "name": name, "after": after, "before": before, "actor": actor}
+    selection |= {"sinceTime": since_time, "untilTime": until_time}
     form = {"limit": limit, "order": "oldest" if oldest_first else "", "detail": detail}
-    return await _get(client, CHANGE, namespace, selection | form)
+    return await _request(client, CHANGE, namespace, selection | form)
 
 
 async def snapshot(client: Client, namespace: str, *, revision: int = 0, time: str = "", resource: str = "") -> Object:
     """The objects of a namespace at a revision, or at an RFC 3339 time."""
-    return await _get(client, SNAPSHOT, namespace, {"revision": revision, "time": time, "resource": resource})
+    return await _request(client, SNAPSHOT, namespace, {"revision": revision, "time": time, "resource": resource})
 
 
-async def _get(client: Client, kind: Resource, namespace: str, parameters: Object) -> Object:
+async def erase(client: Client, namespace: str, resource: str, name: str) -> Object:
+    """Erase the history of an object on all servers; without a name, that of all objects of the kind."""
+    return await _request(client, ERASURE, namespace, {"resource": resource, "name": name}, "POST")
+
+
+async def _request(client: Client, kind: Resource, namespace: str, parameters: Object, method: str = "GET") -> Object:
     within = f"/namespaces/{quote(namespace, safe='')}" if namespace else ""
     query = urlencode({name: value for name, value in parameters.items() if value})
-    code, _, body = await client.raw("GET", f"/apis/{kind.api_version}{within}/{kind.plural}?{query}")
+    code, _, body = await client.raw(method, f"/apis/{kind.api_version}{within}/{kind.plural}?{query}")
     if code == 404:
         raise NoJournal("this cluster has no journal: it needs Kajitori's API server, with a --journal-size above 0")
     try:
         response: Object = orjson.loads(body)
     except orjson.JSONDecodeError:
         raise StatusError(f"the response of the journal is not JSON (status {code})") from None
-    if code == 403 and (response.get("details") or {}).get("group") == GROUP:
+    if code == 403 and method == "GET" and (response.get("details") or {}).get("group") == GROUP:
         raise NoJournal(f"this cluster has no journal, or does not let you read it: {response.get('message')}")
     if code != 200:
         raise StatusError.from_status(response)

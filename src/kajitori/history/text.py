@@ -1,4 +1,4 @@
-"""Renders the history of an object for a terminal."""
+"""Renders the changes of an object or of a namespace for a terminal."""
 
 import difflib
 from collections.abc import Iterator
@@ -7,26 +7,35 @@ from typing import Any
 import orjson
 
 from kajitori.api.meta import Object
+from kajitori.api.yaml_documents import dump_yaml
 from kajitori.history.objects import is_of_status
 from kajitori.kit.terminal import printable
 
 _VALUE_MAX, _LINES_MAX = 200, 40
-_APPLIED = 'metadata.annotations["kubectl.kubernetes.io/last-applied-configuration"]'
+_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+_APPLIED = f'metadata.annotations["{_LAST_APPLIED}"]'
+_SET_BY_SERVER = frozenset(
+    {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"}
+)
 _IMPLIED = ("metadata.generation", _APPLIED)
 """Fields that only repeat the other differences of a write."""
 
 
-def render(history: Object, *, with_status: bool = False) -> str:
-    return "\n".join(map(printable, _lines(history, with_status)))
+def render(history: Object, *, with_status: bool = False, with_content: bool = False) -> str:
+    return "\n".join(map(printable, _lines(history, with_status, with_content)))
 
 
-def _lines(history: Object, with_status: bool) -> Iterator[str]:
-    subject = f"{history['kind']} {history['namespace']}/{history['name']}".replace(" /", " ")
+def _lines(history: Object, with_status: bool, with_content: bool) -> Iterator[str]:
+    is_of_one, namespace = "name" in history, history["namespace"]
+    subject = _named(history) if is_of_one else f"Namespace {namespace}" if namespace else "The cluster"
     yield subject if history["items"] else f"{subject} has no changes in the journal."
     for change in history["items"]:
+        action = _action(change) if is_of_one else f"{_named(change, namespace)} {_action(change)}"
         yield ""
-        yield f"{change['time'][:23]}Z  {_action(change)} by {_author(change)}  (revision {change['revision']})"
+        yield f"{change['time'][:23]}Z  {action} by {_author(change)}  (revision {change['revision']})"
         yield from (f"  {line}" for line in _differences(change, with_status))
+        if with_content or (is_of_one and change["type"] == "deleted"):
+            yield from (f"  {line}" for line in _content(change, with_status, is_whole=with_content))
     notes = [f"{gap['message']} (revisions {gap['fromRevision']} to {gap['toRevision']})" for gap in history["gaps"]]
     if history["omitted"]:
         notes.append(f"status updates are not shown ({history['omitted']}): add --status")
@@ -35,6 +44,27 @@ def _lines(history: Object, with_status: bool) -> Iterator[str]:
     if notes:
         yield ""
     yield from (f"Note: {note}." for note in notes)
+
+
+def _named(obj: Object, known_namespace: str = "") -> str:
+    within = f"{obj['namespace']}/" if obj["namespace"] not in ("", known_namespace) else ""
+    return f"{obj['kind'] or obj['resource']} {within}{obj['name']}"
+
+
+def _content(change: Object, with_status: bool, *, is_whole: bool) -> list[str]:
+    """The object that was created or deleted, as YAML."""
+    if change["type"] == "updated":
+        return []
+    if not (obj := change.get("before") or change.get("after")):
+        return ["its content is no longer known"]
+    metadata = {field: value for field, value in obj["metadata"].items() if field not in _SET_BY_SERVER}
+    annotations = {key: value for key, value in metadata.pop("annotations", {}).items() if key != _LAST_APPLIED}
+    shown = {field: value for field, value in obj.items() if with_status or field != "status"}
+    shown["metadata"] = metadata | ({"annotations": annotations} if annotations else {})
+    lines = dump_yaml(shown).decode().rstrip("\n").split("\n")
+    if is_whole:
+        return lines
+    return [*map(_cut, lines[:_LINES_MAX]), *(["... (add --content)"] if len(lines) > _LINES_MAX else [])]
 
 
 def _action(change: Object) -> str:

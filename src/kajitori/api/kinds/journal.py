@@ -6,6 +6,7 @@ from kajitori.api.resource import Resource
 GROUP, VERSION = "journal.kajitori.io", "v1"
 CHANGE = Resource(group=GROUP, version=VERSION, kind="Change", plural="changes")
 SNAPSHOT = Resource(group=GROUP, version=VERSION, kind="Snapshot", plural="snapshots")
+ERASURE = Resource(group=GROUP, version=VERSION, kind="Erasure", plural="erasures")
 
 LIMIT_MAX = 1000
 """The most changes in one response."""

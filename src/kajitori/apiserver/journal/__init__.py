@@ -2,6 +2,7 @@
 
 `recorder` takes the store's events, `drafts` packs them into `blocks`, and `file` stores and evicts those. `handlers`
 serves queries: `access` decides what the user may see, `lookup` finds the entries, and `reader` restores the states.
+`erasures` shares requests to erase history between servers, and `erasing` applies them to the file.
 
 | queue | bound | when full |
 |---|---|---|

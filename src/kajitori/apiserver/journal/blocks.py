@@ -62,7 +62,7 @@ class Entry(NamedTuple):
     block: int
 
 
-Reason = Literal["expired", "evicted", "dropped", "unrecorded", "unattributed", "hidden", "excluded"]
+Reason = Literal["expired", "evicted", "dropped", "unrecorded", "unattributed", "hidden", "excluded", "erased"]
 
 
 class Gap(NamedTuple):

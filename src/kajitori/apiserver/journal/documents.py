@@ -20,6 +20,7 @@ _MESSAGES: Mapping[Reason, str] = {
     "unattributed": "changes were recovered after a crash or a rollback, without their users and exact times",
     "hidden": "changes from before the namespace or object was created need a wider permission to list",
     "excluded": "changes to this resource are not recorded",
+    "erased": "changes were erased on request; the audit log has the user",
 }
 
 

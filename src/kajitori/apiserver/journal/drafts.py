@@ -7,12 +7,18 @@ import orjson
 
 from kajitori.api.kinds import scheduler_queries
 from kajitori.api.redaction import redacted
+from kajitori.apiserver.journal import erasures
 from kajitori.apiserver.journal.blocks import Block, Lane
 from kajitori.apiserver.store.documents import ROOT
 from kajitori.storage.interface import Event, Record
 
 EXCLUDED = frozenset(
-    {"core/events", "events.k8s.io/events", f"{scheduler_queries.GROUP}/{scheduler_queries.QUERY.plural}"}
+    {
+        "core/events",
+        "events.k8s.io/events",
+        f"{scheduler_queries.GROUP}/{scheduler_queries.QUERY.plural}",
+        erasures.KIND,
+    }
 )
 WITH_HEARTBEATS = frozenset({"core/nodes", "coordination.k8s.io/leases"})
 """A write that changes only their timestamps is not recorded."""

@@ -210,14 +210,18 @@ class JournalFile:
         with self.transaction() as connection:
             query = "UPDATE contents SET bodies = x'' WHERE id IN (SELECT id FROM blocks WHERE kind = ? AND plain)"
             connection.executemany(query, [(kind,) for kind in kinds])
-        try:
-            connection.execute("VACUUM")
-        except apsw.Error as error:
-            self.erase()
-            raise Unavailable(f"the journal cannot be rewritten for encryption, and begins again: {error}") from error
+        self.vacuum()
         with self.transaction():
             connection.executemany("UPDATE blocks SET plain = 0 WHERE kind = ?", [(kind,) for kind in kinds])
         self._plain_kinds.difference_update(kinds)
+
+    def vacuum(self) -> None:
+        """Rewrites the file without its free pages, or else deletes it."""
+        try:
+            (self._connection or self._open()).execute("VACUUM")
+        except (apsw.Error, OSError) as error:
+            self.erase()
+            raise Unavailable(f"the journal cannot be rewritten, and begins again: {error}") from error
 
     @property
     def plain_kinds(self) -> frozenset[str]:

@@ -5,7 +5,7 @@ from dataclasses import fields
 from typing import Any
 
 from kajitori.api.errors import ServiceUnavailable, StatusError
-from kajitori.api.kinds.journal import CHANGE, GROUP, SNAPSHOT
+from kajitori.api.kinds.journal import CHANGE, ERASURE, GROUP, SNAPSHOT
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
@@ -41,7 +41,9 @@ def forwarded(handlers: Mapping[HandlerKey, Handler], worker_group: WorkerGroup)
         users = _row(context.user), _row(sender) if sender else None
         return Response(*await ask(context.query.text, dict(context.headers), *users, asked))
 
-    return handlers if worker_group.is_first else {(GROUP, each.plural, ""): forward for each in (CHANGE, SNAPSHOT)}
+    if worker_group.is_first:
+        return handlers
+    return {(GROUP, each.plural, ""): forward for each in (CHANGE, SNAPSHOT, ERASURE)}
 
 
 def _row(user: User) -> _Row:

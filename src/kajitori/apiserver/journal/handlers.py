@@ -2,15 +2,19 @@
 
 import re
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
+import orjson
+
 from kajitori.api.errors import BadRequest, TooManyRequests
-from kajitori.api.kinds.journal import ACTOR_TYPES, CHANGE, GROUP, LIMIT_MAX, SNAPSHOT, VERSION
+from kajitori.api.kinds.journal import ACTOR_TYPES, CHANGE, ERASURE, GROUP, LIMIT_MAX, SNAPSHOT, VERSION
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.journal import lookup
 from kajitori.apiserver.journal.access import Access
 from kajitori.apiserver.journal.blocks import Scope, kind_of
+from kajitori.apiserver.journal.erasures import request_erasure
 from kajitori.apiserver.journal.reader import Detail, JournalReader, Window
 from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.requests.query import Query
@@ -23,6 +27,7 @@ from kajitori.apiserver.store.documents import ROOT
 QUERIES_MAX, QUERIES_OF_A_USER_MAX = 32, 8
 """Queries in progress. They share one thread with the recorder."""
 _RESOURCE = re.compile(r"[a-z0-9][a-z0-9.-]{0,316}")
+_NAME_MAX = 1024
 _DETAILS: tuple[Detail, ...] = ("changes", "none", "states")
 
 T = TypeVar("T", bound=str)
@@ -37,14 +42,17 @@ class JournalHandlers:
 
     def handlers(self) -> Mapping[HandlerKey, Handler]:
         return {
-            (GROUP, CHANGE.plural, ""): partial(self._serve, self._changes),
-            (GROUP, SNAPSHOT.plural, ""): partial(self._serve, self._snapshot),
+            (GROUP, CHANGE.plural, ""): partial(self._serve, "list", self._changes),
+            (GROUP, SNAPSHOT.plural, ""): partial(self._serve, "list", self._snapshot),
+            (GROUP, ERASURE.plural, ""): partial(self._serve, "create", self._erase),
         }
 
-    async def _serve(self, respond: Callable[[RequestContext], Awaitable[bytes]], context: RequestContext) -> Response:
+    async def _serve(
+        self, verb: str, respond: Callable[[RequestContext], Awaitable[bytes]], context: RequestContext
+    ) -> Response:
         if context.attributes.version != VERSION:
             raise no_such_resource()
-        if context.attributes.verb != "list":
+        if context.attributes.verb != verb:
             raise method_not_allowed()
         user = context.user.name
         if len(self._users) >= QUERIES_MAX or self._users.count(user) >= QUERIES_OF_A_USER_MAX:
@@ -56,7 +64,9 @@ class JournalHandlers:
             self._users.remove(user)
 
     async def _changes(self, context: RequestContext) -> bytes:
-        query = _known(context.query, "resource", "name", "after", "before", "limit", "order", "detail", "actor")
+        selection = ("resource", "name", "after", "before", "sinceTime", "untilTime", "actor")
+        query = _known(context.query, *selection, "limit", "order", "detail")
+        since_s, until_s = _time_s(query, "sinceTime"), _time_s(query, "untilTime")
         window = Window(
             after=_number(query, "after", 0, lookup.NEWEST) or 0,
             before=_number(query, "before", 0, lookup.NEWEST) or lookup.NEWEST,
@@ -66,32 +76,42 @@ class JournalHandlers:
             actor=_choice(query, "actor", ACTOR_TYPES) if query.get("actor") else "",
         )
         scope, revision = await self._scope(context, with_current=False)
+        if since_s is not None:
+            window = replace(window, after=max(window.after, await self._revision_at(since_s)))
+        if until_s is not None:
+            window = replace(window, before=min(window.before, await self._revision_at(until_s) + 1))
         return await self._reader.changes(scope, window, revision)
 
     async def _snapshot(self, context: RequestContext) -> bytes:
         query = _known(context.query, "resource", "revision", "time")
-        revision, time = _number(query, "revision", 1, lookup.NEWEST), query.get("time")
-        if not context.namespace or bool(revision) == bool(time):
+        revision, time_s = _number(query, "revision", 1, lookup.NEWEST), _time_s(query, "time")
+        if not context.namespace or (revision is None) == (time_s is None):
             raise BadRequest("a snapshot needs a namespace, and either `revision` or `time`")
-        try:
-            time_s = parse_timestamp(time) if time else 0.0
-        except ValueError:
-            raise BadRequest(f"time {time!r}: must be RFC 3339, like 2026-01-31T12:00:00Z") from None
         scope, newest = await self._scope(context, with_current=True)
         if revision is None:
-            revision = min(await self._journal.call(lookup.revision_at, self._journal.file, time_s), newest)
+            revision = min(await self._revision_at(time_s or 0.0), newest)
         elif revision > newest:
             raise BadRequest(f"revision {revision} is ahead of the current one, {newest}")
         return await self._reader.snapshot(scope, revision, newest)
 
+    async def _revision_at(self, time_s: float) -> int:
+        return await self._journal.call(lookup.revision_at, self._journal.file, time_s)
+
+    async def _erase(self, context: RequestContext) -> bytes:
+        """The object is in the query, which the audit log records."""
+        resource, name = _object(_known(context.query, "resource", "name"))
+        if not resource:
+            raise BadRequest("an erasure needs the parameter `resource`, like configmaps or deployments.apps")
+        storage, now_s = self._backend.storage, self._journal.now_s()
+        until = await request_erasure(storage, context.namespace, kind_of(resource), name, now_s)
+        await self._backend.cache.caught_up()
+        await self._journal.flush()
+        return orjson.dumps({"resource": resource, "namespace": context.namespace, "name": name, "revision": until})
+
     async def _scope(self, context: RequestContext, *, with_current: bool) -> tuple[Scope, int]:
         """The query's objects that the user may see, and the newest revision. `with_current` includes the kinds of
         existing objects that have no entries."""
-        resource, name, namespace = context.query.get("resource"), context.query.get("name"), context.namespace
-        if (resource or name) and not _RESOURCE.fullmatch(resource):
-            raise BadRequest(f"resource {resource!r}: must be a plural with its group, like pods or deployments.apps")
-        if "/" in name:
-            raise BadRequest(f"name {name!r}: may not contain '/'")
+        (resource, name), namespace = _object(context.query), context.namespace
         access, cache = Access(self._backend, context), self._backend.cache
         await cache.caught_up()
         revision = await self._journal.flush()
@@ -107,6 +127,22 @@ def _known(query: Query, *names: str) -> Query:
     for name in query.values.keys() - {*names, "timeout", "pretty"}:
         raise BadRequest(f"unknown parameter {name!r}: choose from {', '.join(names)}")
     return query
+
+
+def _object(query: Query) -> tuple[str, str]:
+    resource, name = query.get("resource"), query.get("name")
+    if (resource or name) and not _RESOURCE.fullmatch(resource):
+        raise BadRequest(f"resource {resource!r}: must be a plural with its group, like pods or deployments.apps")
+    if "/" in name or len(name) > _NAME_MAX:
+        raise BadRequest(f"name {name[:_NAME_MAX]!r}: may not contain '/', or be longer than {_NAME_MAX} characters")
+    return resource, name
+
+
+def _time_s(query: Query, name: str) -> float | None:
+    try:
+        return parse_timestamp(text) if (text := query.get(name)) else None
+    except ValueError:
+        raise BadRequest(f"{name} {query.get(name)!r}: must be RFC 3339, like 2026-01-31T12:00:00Z") from None
 
 
 def _number(query: Query, name: str, least: int, most: int) -> int | None:

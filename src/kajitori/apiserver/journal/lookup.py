@@ -91,7 +91,7 @@ def gaps(file: JournalFile, scope: Scope, after: int, before: int) -> tuple[list
     """The gaps that concern a query, and when the journal began."""
     with file.transaction() as connection:
         every = map(Gap._make, orjson.loads(connection.execute(_GAPS, (after, before)).get))
-        found = [gap for gap in every if not gap.kind or _concerns(gap, scope)]
+        found = [gap for gap in every if not gap.kind or concerns(gap, scope)]
         return found, connection.execute("SELECT value FROM meta WHERE name = 'since_s'").get or 0.0
 
 
@@ -101,7 +101,7 @@ def position(file: JournalFile) -> int:
         return int(connection.execute("SELECT value FROM meta WHERE name = 'position'").get or 0)
 
 
-def _concerns(gap: Gap, scope: Scope) -> bool:
+def concerns(gap: Gap, scope: Scope) -> bool:
     is_named = not scope.name or gap.name in ("", scope.name)
     return is_named and scope.namespace in (None, gap.namespace) and gap.last > scope.floors.get(gap.kind, NEWEST)
 

@@ -135,6 +135,7 @@ class JournalReader:
 
     async def _gaps(self, scope: Scope, after: int, before: int, newest: int) -> tuple[list[Object], float]:
         gaps, since_s = await self._journal.call(lookup.gaps, self._journal.file, scope, after, before)
+        gaps += [gap for gap in self._journal.erasures.gaps(after) if lookup.concerns(gap, scope)]
         if (last := self._journal.unwritten_until) > after:
             first = await self._journal.call(lookup.position, self._journal.file) + 1
             gaps += [Gap("dropped", first, last, self._journal.now_s())] if first <= min(last, before - 1) else []

@@ -9,9 +9,12 @@ from typing import ParamSpec, Protocol, TypeVar
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import uid_of
+from kajitori.apiserver.journal import erasing
 from kajitori.apiserver.journal.blocks import Block, Gap, Lane, Reason
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.journal.drafts import Drafts
+from kajitori.apiserver.journal.erasures import KEY as ERASURES
+from kajitori.apiserver.journal.erasures import Erasure, Erasures, without
 from kajitori.apiserver.journal.file import JournalFile
 from kajitori.apiserver.requests.origin import Notes, read_note
 from kajitori.apiserver.store.documents import ROOT
@@ -54,6 +57,9 @@ class Journal:
         self.cipher: Cipher | None = None
         self.unwritten_until = 0
         """While the file cannot be written: the last revision that is missing from it."""
+        self.erasures = Erasures()
+        self._erasures_read_at, self._erasures_changed_at = -1, 0
+        """Erasures are due while the first revision is below the second."""
         self._config = config
         self._storage = storage
         self._cache = cache
@@ -97,6 +103,9 @@ class Journal:
 
     def take(self, event: Event) -> None:
         drafts = self._drafts
+        if event.key == ERASURES:
+            self._erasures_changed_at = event.revision
+            self._due.set()
         if drafts.size > PENDING_BYTES_MAX:
             self._lose("dropped", event.revision)
             return
@@ -109,6 +118,7 @@ class Journal:
 
     def skip(self, revision: int) -> None:
         self._lose("dropped", revision)
+        self._erasures_changed_at = revision
         self._due.set()
 
     def _lose(self, reason: Reason, revision: int) -> None:
@@ -155,12 +165,13 @@ class Journal:
             and not self._writing.locked()
             and not self._drafts.size
             and not self._gaps
+            and not self._must_erase
         ):
             return self._position
         try:
             return await asyncio.shield(self._flush())  # a client that disconnects must not interrupt this
         except Unavailable:
-            if not self.unwritten_until:
+            if not self.unwritten_until or self._must_erase:
                 raise
             return self.unwritten_until
 
@@ -175,8 +186,44 @@ class Journal:
             except Unavailable:
                 self.unwritten_until = span[1]
                 raise
-            self.unwritten_until = 0
+            else:
+                self.unwritten_until = 0
+            finally:
+                if self._must_erase:
+                    await self._erase(span[1])
             return span[1]
+
+    @property
+    def _must_erase(self) -> bool:
+        return self._erasures_read_at < self._erasures_changed_at
+
+    async def _erase(self, revision: int) -> None:
+        """Applies the erasures up to a revision whose writes are in the file. If that fails, the file is deleted."""
+        self.erasures = listed, forgotten = Erasures.of(await self._storage.read(ERASURES))
+        if listed:
+            try:
+                done = await self.call(erasing.applied, self.file)
+                if done < forgotten and await self.call(erasing.has_writes_until, self.file, forgotten):
+                    await self.call(self.file.erase)
+                elif due := [each for each in listed if done < each.until < revision]:
+                    for erasure in due:
+                        await self._remove(erasure)
+                    await self.call(erasing.finish, self.file, due[-1].until)
+            except Unavailable as error:
+                log.warning("history cannot be erased, so the journal begins again: %s", error)
+                await self.call(self.file.erase)
+        self._erasures_read_at = revision
+
+    async def _remove(self, erasure: Erasure) -> None:
+        for number in await self.call(erasing.concerned, self.file, erasure):
+            block = await self.call(erasing.read, self.file, number)
+            prefix, cipher = block.lane.prefix, self.cipher
+            if block.is_sealed:
+                block.bodies = [(cipher and await cipher.unseal(prefix, block.bodies[0])) or b""]
+            kept = without(erasure, block)
+            if block.is_sealed and cipher is not None and kept.size:
+                kept.bodies = [cipher.seal(prefix, b"".join(kept.bodies))] if cipher.encrypts(prefix) else []
+            await self.call(erasing.replace, self.file, number, kept)
 
     async def _append(self, blocks: list[Block], gaps: list[Gap], span: tuple[int, int]) -> None:
         if (cipher := self.cipher) is not None:

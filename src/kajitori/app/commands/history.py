@@ -5,7 +5,7 @@ import difflib
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import urlencode
 
@@ -16,7 +16,8 @@ from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError, WhyOptions
 from kajitori.cli.reports import ObjectChange
 from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
-from kajitori.client.kubeconfig import KubeconfigError, read_user_kubeconfig
+from kajitori.client.kubeconfig import Impersonation, KubeconfigError, read_user_kubeconfig
+from kajitori.history.kinds import kind_of_crd, resource_of
 
 _NOISY = frozenset({"leases", "events", "componentstatuses"})
 """Kinds that are left out unless they are named: they change without a user's action, or only describe other
@@ -74,10 +75,10 @@ def object_changes(client: BlockingClient, since: str, until: str = "", kinds: I
         tuple(name for name in names if not any(kind.is_named(name) for kind in removed.values())),
         every=not names,
     )
-    chosen = [kind for kind in served if _resource(kind) not in removed]
+    chosen = [kind for kind in served if resource_of(kind) not in removed]
     chosen += (kind for kind in removed.values() if not names or any(map(kind.is_named, names)))
     for kind in chosen:
-        if _resource(kind) in removed:
+        if resource_of(kind) in removed:
             before, after = _from_journal(client, kind, since, until)
         else:
             before, after = _at(client, kind, since), _at(client, kind, until)
@@ -93,12 +94,8 @@ def _chosen(client: BlockingClient, names: tuple[str, ...], *, every: bool) -> l
     stored: dict[str, Kind] = {}
     for kind in client.kinds():
         if {"list", "watch"} <= kind.verbs and kind.plural not in _NOISY:
-            stored.setdefault(_resource(kind), kind)
+            stored.setdefault(resource_of(kind), kind)
     return list(stored.values())
-
-
-def _resource(kind: Kind) -> str:
-    return f"{kind.plural}.{kind.api_version.rpartition('/')[0]}"
 
 
 def _removed_kinds(client: BlockingClient, since: str, until: str) -> dict[str, Kind]:
@@ -114,16 +111,10 @@ def _removed_kinds(client: BlockingClient, since: str, until: str) -> dict[str, 
             raise
         return {}
     return {
-        each["metadata"]["name"]: _kind_of(each["spec"]) for each in earlier if each["metadata"]["uid"] not in current
+        each["metadata"]["name"]: kind_of_crd(each["spec"])
+        for each in earlier
+        if each["metadata"]["uid"] not in current
     }
-
-
-def _kind_of(spec: Mapping[str, Any]) -> Kind:
-    names, version = spec["names"], next(each["name"] for each in spec["versions"] if each["storage"])
-    words = frozenset((names["kind"].lower(), names["plural"], names.get("singular", ""), *names.get("shortNames", ())))
-    return Kind(
-        f"{spec['group']}/{version}", names["kind"], names["plural"], spec["scope"] == "Namespaced", words, frozenset()
-    )
 
 
 def _from_journal(client: BlockingClient, kind: Kind, since: str, until: str) -> tuple[Objects, Objects]:
@@ -131,7 +122,7 @@ def _from_journal(client: BlockingClient, kind: Kind, since: str, until: str) ->
     first, last = int(since), int(until or sys.maxsize - 1)
     low, high = sorted((first, last))
     states: dict[tuple[str, str], list[Any]] = {}
-    query = {"resource": _resource(kind), "before": high + 1 if until else "", "order": "oldest", "detail": "states"}
+    query = {"resource": resource_of(kind), "before": high + 1 if until else "", "order": "oldest", "detail": "states"}
     path, is_complete, more = f"/apis/{journal.CHANGE.api_version}/{journal.CHANGE.plural}", True, True
     while more:
         try:
@@ -145,7 +136,9 @@ def _from_journal(client: BlockingClient, kind: Kind, since: str, until: str) ->
             states.setdefault((item["namespace"], item["name"]), [item["before"], None])[1] = item["after"]
             low = item["revision"]
     if not is_complete:
-        warn(f"the CRD {_resource(kind)} was deleted and the journal lacks its changes, so its objects may be missing")
+        warn(
+            f"the CRD {resource_of(kind)} was deleted and the journal lacks its changes, so its objects may be missing"
+        )
     older, newer = ({key: pair[side] for key, pair in states.items() if pair[side]} for side in (0, 1))
     return (older, newer) if first <= last else (newer, older)
 
@@ -183,7 +176,8 @@ def _client(options: WhyOptions, since: str) -> Iterator[BlockingClient]:
     from kajitori.app.commands.why import kubeconfig_files  # slow to import, and test reports do not need it
 
     try:
-        yield BlockingClient(read_user_kubeconfig(kubeconfig_files(options), options.context))
+        access = read_user_kubeconfig(kubeconfig_files(options), options.context)
+        yield BlockingClient(replace(access, impersonated=Impersonation(options.user)) if options.user else access)
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     except LookupError as error:

@@ -1,33 +1,47 @@
 """`kajitori history`."""
 
+import re
+from contextlib import suppress
 from dataclasses import asdict
+from datetime import datetime
 from pathlib import Path
 
 import click
 from click.core import ParameterSource
 
+from kajitori.cli.console import confirm
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application, HistoryQuery, WhyOptions
-from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options
+from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options, yes_option
 from kajitori.cli.output import print_json
 
 _EXAMPLES = (
     "kajitori history deployment/web -n shop    # who changed what, and when",
+    "kajitori history -n shop --since 10m       # all changes in a namespace",
+    "kajitori history --erase configmap/settings -n shop",
     "before=$(kajitori history)",
     'kajitori history --since "$before" deployments',
 )
-_OF_ONE_OBJECT = ("namespace", "limit", "status", "user")
+_ACTORS = ("user", "controller", "scheduler", "kubelet", "apiserver", "unknown")
+_OF_LISTS = ("all_namespaces", "limit", "status", "content", "actor")
+_UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+_DURATION = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)([smhd])")
 
 
 @click.command(cls=Command, examples=_EXAMPLES)
 @data_dir_option
-@click.option("--since", default="", metavar="REVISION", help="Revision (resourceVersion) to compare from.")
-@click.option("--until", default="", metavar="REVISION", help="Revision to compare to. [default: the current one]")
+@click.option("--since", default="", metavar="WHEN", help="A revision, a duration such as 10m, or an RFC 3339 time.")
+@click.option("--until", default="", metavar="WHEN", help="The end, in the same forms. [default: now]")
 @click.option("-n", "--namespace", default="", metavar="NAME", help="Namespace. [default: that of the context]")
+@click.option("-A", "--all-namespaces", is_flag=True, help="List the changes of the whole cluster.")
+@click.option("--actor", type=click.Choice(_ACTORS), help="Show only the changes of this type of author.")
 @click.option(
     "--limit", type=click.IntRange(1, 10_000), default=50, metavar="N", help="Most changes to show. [default: 50]"
 )
 @click.option("--status", is_flag=True, help="Also show updates of the object's status.")
+@click.option("--content", is_flag=True, help="Show the complete content of created and deleted objects.")
+@click.option("--erase", is_flag=True, help="Erase the history of KIND/NAME, or of one KIND in the namespace.")
+@yes_option
 @user_kubeconfig_options
 @output_option
 @click.argument("kinds", nargs=-1, metavar="[KIND/NAME | KINDS...]")
@@ -39,8 +53,13 @@ def history(
     since: str,
     until: str,
     namespace: str,
+    all_namespaces: bool,
+    actor: str | None,
     limit: int,
     status: bool,
+    content: bool,
+    erase: bool,
+    yes: bool,
     kubeconfig: Path | None,
     context_name: str,
     user: str,
@@ -49,19 +68,24 @@ def history(
 ) -> None:
     """Show who changed an object and when, or compare objects at two revisions.
 
-    With KIND/NAME, list the object's changes from the API server's journal. Otherwise compare KINDS, or all kinds
-    except Leases and Events, with their state at --since; without --since, print the current revision. The values of
-    Secrets are redacted.
+    With KIND/NAME, list the object's changes from the API server's journal. With -n, -A or a time, list the changes of
+    KINDS, or of all kinds. Otherwise compare KINDS, or all kinds except Leases and Events, with their state at the
+    revision --since; without --since, print the current revision. The values of Secrets are redacted.
     """
     application: Application = context.obj
-    source = context.get_parameter_source
-    is_explicit = source("data_dir") is ParameterSource.COMMANDLINE
-    options = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace)
-    if any("/" in word for word in kinds):
-        query = HistoryQuery(*_object(kinds), _revision("--since", since), _revision("--until", until), limit, status)
-        _print_history(application, options, query, output)
-    elif any(source(name) is ParameterSource.COMMANDLINE for name in _OF_ONE_OBJECT):
-        raise click.UsageError("-n, --limit, --status and --as need an object: give KIND/NAME")
+    given = {name for name in context.params if context.get_parameter_source(name) is ParameterSource.COMMANDLINE}
+    options = WhyOptions(data_dir, "data_dir" in given, kubeconfig, context_name, user, namespace)
+    kinds, name = _object(kinds) if any("/" in word for word in kinds) else (kinds, "")
+    (first, since_s), (last, until_s) = _moment("--since", since), _moment("--until", until)
+    if all_namespaces and (name or namespace):
+        raise click.UsageError("-A cannot be combined with -n or KIND/NAME")
+    if erase:
+        if len(kinds) != 1 or given & {"since", "until", *_OF_LISTS}:
+            raise click.UsageError("--erase takes one KIND/NAME or KIND, and no options that select changes except -n")
+        _erase(application, options, kinds[0], name, output, yes=yes)
+    elif name or given & {"namespace", *_OF_LISTS} or (since_s, until_s) != (None, None):
+        query = HistoryQuery(kinds, name, first, last, limit, status, since_s, until_s, actor or "", all_namespaces)
+        _print_history(application, options, query, output, with_content=content)
     elif not since:
         revision = application.revision(options)
         if output == "json":
@@ -76,24 +100,45 @@ def history(
             click.echo(change.diff, nl=False)
 
 
-def _print_history(application: Application, options: WhyOptions, query: HistoryQuery, output: str) -> None:
+def _print_history(
+    application: Application, options: WhyOptions, query: HistoryQuery, output: str, *, with_content: bool
+) -> None:
     from kajitori.history.text import render
 
     found = dict(application.object_history(options, query))
     if output == "json":
         print_json(found)
     else:
-        click.echo(render(found, with_status=query.with_status))
+        click.echo(render(found, with_status=query.with_status, with_content=with_content))
 
 
-def _object(words: tuple[str, ...]) -> tuple[str, str]:
+def _erase(application: Application, options: WhyOptions, kind: str, name: str, output: str, *, yes: bool) -> None:
+    subject = f"{kind}/{name}" if name else f"all objects of the kind {kind}"
+    confirm(f"This erases the history of {subject} on all servers, and cannot be undone.", "Erase it?", yes=yes)
+    erased = dict(application.erase_history(options, kind, name))
+    if output == "json":
+        print_json(erased)
+    else:
+        within = f" in the namespace {erased['namespace']}" if erased["namespace"] else ""
+        click.echo(f"Erased the history of {subject}{within}, up to revision {erased['revision']}.")
+
+
+def _object(words: tuple[str, ...]) -> tuple[tuple[str], str]:
     kind, _, name = words[0].partition("/")
     if len(words) > 1 or not kind or not name or "/" in name:
         raise click.UsageError(f"{' '.join(words)!r}: give one object as KIND/NAME, and its namespace with -n")
-    return kind, name
+    return (kind,), name
 
 
-def _revision(option: str, text: str) -> int:
-    if text and not (text.isascii() and text.isdigit() and len(text) < 19):
-        raise click.UsageError(f"{option} {text}: must be a revision, as `kajitori history` prints it")
-    return int(text or 0)
+def _moment(option: str, text: str) -> tuple[int, float | None]:
+    """A revision or a time, as `HistoryQuery` has them."""
+    if re.fullmatch(r"[0-9]{0,18}", text):
+        return int(text or 0), None
+    parts = _DURATION.findall(text)
+    if "".join(map("".join, parts)) == text and (ago_s := sum(float(count) * _UNITS_S[unit] for count, unit in parts)):
+        return 0, -ago_s
+    with suppress(ValueError, OverflowError, OSError):
+        return 0, max(datetime.fromisoformat(text).timestamp(), 0.0)  # local time, if it has no zone
+    raise click.UsageError(
+        f"{option} {text}: must be a revision, a duration such as 10m or 1h30m, or a time such as 2026-01-31T12:00:00Z"
+    )
