@@ -184,9 +184,12 @@ data:
         assert cluster.kubectl("top", "nodes", "--no-headers").split()[1:3] == ["500m", "12%"]
 
 
-def test_the_blocking_client_impersonates_as_its_kubeconfig_says(cluster):
-    access = replace(cluster.client.access, impersonated=Impersonation("ann", groups=("red", "blue")))
-    with closing(BlockingClient(access)) as client:
+def test_the_blocking_client_impersonates_as_its_kubeconfig_says(cluster_pool):
+    ann = Impersonation("ann", groups=("red", "blue"))
+    with (
+        cluster_pool.cluster() as cluster,
+        closing(BlockingClient(replace(cluster.client.access, impersonated=ann))) as client,
+    ):
         review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
         user = client.request("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", review)["status"]["userInfo"]
         assert (user["username"], user["groups"]) == ("ann", ["red", "blue", "system:authenticated"])
@@ -194,10 +197,11 @@ def test_the_blocking_client_impersonates_as_its_kubeconfig_says(cluster):
             client.all("configmaps")
 
 
-@pytest.mark.parametrize("role", ["view", "edit", "admin"])
-def test_the_default_roles_can_read_metrics(shared_cluster, role):
-    rules = shared_cluster.client.get("clusterrole", role)["rules"]
-    assert any("metrics.k8s.io" in each["apiGroups"] and "pods" in each["resources"] for each in rules)
+def test_the_default_roles_can_read_metrics(cluster_pool):
+    with cluster_pool.cluster() as cluster:
+        for role in ("view", "edit", "admin"):
+            rules = cluster.client.get("clusterrole", role)["rules"]
+            assert any("metrics.k8s.io" in each["apiGroups"] and "pods" in each["resources"] for each in rules)
 
 
 def test_faults_by_rule(cluster_pool):
