@@ -17,7 +17,7 @@ from tests.support.dashboard import (
     watched,
 )
 from tools.benchmarks.dashboard import first_page_kb
-from tools.harness.dashboard import signed_in
+from tools.harness.dashboard import dashboard, signed_in
 
 pytestmark = pytest.mark.slow
 WEB = "/resources/deployments.apps/shop/web"
@@ -35,7 +35,9 @@ VIEWS = {
     f"{WEB}/logs": ("GET /products 200 12 ms",),
     "/resources/pods/shop/db-0/terminal": ("kubectl exec -it db-0",),
     "/resources/pods/shop/db-0/why": ("(chosen)", "NodeResourcesFit"),
-    "/history?namespace=shop&resource=statefulsets.apps": ("Created StatefulSet db", "status.replicas"),
+    "/resources/pods/shop/db-0": ("Containers", "Running since", "Requests", "Mounts"),
+    "/resources/nodes/-/simulated-1": ("Allocatable", "Requested by pods", "Taints", "shop · "),
+    "/history?namespace=shop&resource=statefulsets.apps&status=1": ("Created StatefulSet db", "status.replicas"),
     "/history/moment?namespace=shop": ("cart:3.0",),
     "/history/configmaps?namespace=shop": ("envFrom",),
     "/why?namespace=shop": ("ImagePullBackOff", "3 Insufficient cpu", "lower the pod's CPU request"),
@@ -171,6 +173,48 @@ def test_an_edit_is_tried_and_shown_before_it_is_saved(page, cluster, space):
     assert cluster.get("configmap", "settings", space)["data"] == {"colour": "reddish"}
 
 
+def test_an_object_is_created_from_yaml(page, cluster, space):
+    visit(page, f"/resources/configmaps?namespace={space}")
+    press(page, "Create", ".page-header")
+    page.get_by_label("YAML editor").get_by_text("value").click()
+    page.keyboard.press("End")
+    page.keyboard.insert_text("\nunknown: field")
+    press(page, "Create", "dialog")
+    shows(page, 'unknown field "unknown"', "Failed", within="dialog")
+    page.get_by_label("YAML editor").get_by_text("unknown").click()
+    page.keyboard.press("Control+Shift+K")
+    press(page, "Create", "dialog")
+    shows(page, "configmap/example created", within="dialog")
+    assert accessibility_faults(page) == []
+    page.keyboard.press("Escape")
+    assert cluster.get("configmap", "example", space)["data"] == {"key": "value"}
+
+
+def test_actions_without_a_permission_are_disabled(browser, cluster):
+    def button(name):
+        return page.locator("main").get_by_role("button", name=name, exact=True)
+
+    cluster.kubectl("-n", "shop", "create", "rolebinding", "vic", "--clusterrole=view", "--user=vic")
+    cluster.kubectl("-n", "shop", "create", "role", "scaler", "--verb=patch", "--resource=deployments/scale")
+    cluster.kubectl("-n", "shop", "create", "rolebinding", "scaler", "--role=scaler", "--user=vic")
+    denied = {
+        WEB: ("Restart", "Roll back", "Delete"),
+        f"{WEB}/yaml": ("Edit",),
+        "/resources/pods?namespace=shop": ("Create",),
+        "/resources/pods/shop/db-0/terminal": ("Open a shell",),
+    }
+    with dashboard(cluster.kubeconfig, "--as=vic") as served, signed_in(browser, served, WEB) as page, watched(page):
+        expect(button("Scale")).to_be_enabled()
+        for url, names in denied.items():
+            visit(page, url)
+            for name in names:
+                expect(button(name)).to_have_attribute("title", "You do not have the permission for this.")
+                expect(button(name)).to_be_disabled()
+        visit(page, "/?namespace=shop")
+        shows(page, "Revision", within=".component.by-store")
+        expect(page.locator(".component.by-user .fact")).to_have_text("vic")
+
+
 def test_a_secret_is_hidden_until_it_is_revealed(page):
     visit(page, "/resources/secrets/shop/database/yaml")
     shows(page, "password: <redacted>")
@@ -266,6 +310,13 @@ def test_a_lesson_reaches_each_of_its_outcomes(page, title):
         press(page, "Run")
         shows(page, outcome)
         onward = page.locator(".outcome .primary").get_attribute("href")
+        if "version 2" in outcome:
+            follow(page, "Follow this write step by step")
+            page.go_back()
+            shows(page, outcome)
+            page.reload()
+            shows(page, outcome)
+            expect(page.get_by_role("button", name="Run", exact=True)).to_have_attribute("aria-disabled", "true")
         if "old value" in outcome:
             follow(page, "See the pods with the old value")
             shows(page, "Old values are still in use in 3 pods", "GREETINGHello→Hello at")

@@ -245,3 +245,36 @@ def test_a_port_in_use_is_a_clear_error(cluster):
         options = (f"--kubeconfig={cluster.kubeconfig}", f"--port={taken.getsockname()[1]}")
         done = subprocess.run([sys.executable, "-m", "kajitori", "dashboard", *options], capture_output=True, text=True)
     assert done.returncode == 1 and done.stderr.endswith("Address already in use; choose another --port\n")
+
+
+def test_limits_and_the_requests_on_a_node_are_summed(api, cluster, space):
+    def container(name, **limits):
+        return {"name": name, "image": "a:1", "resources": {"limits": limits}}
+
+    def requested():
+        return {each["name"]: each["requested"] for each in api.call("nodeResources", name="tiny")}
+
+    status = {"capacity": {"cpu": "2", "memory": "1Gi", "pods": "10"}}
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "tiny"}, "status": status}
+    containers = [container("a", cpu="250m", memory="64Mi"), container("b", memory="32Mi")]
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}}
+    cluster.client.request("POST", "/api/v1/nodes", node | {"spec": {"unschedulable": True}})
+    try:
+        assert requested() == {"cpu": 0, "memory": 0, "pods": 0}
+        cluster.apply(pod | {"spec": {"nodeName": "tiny", "containers": containers}}, space)
+        assert requested() == {"cpu": 250, "memory": 96 << 20, "pods": 1}
+        found = api.call("object", apiVersion="v1", plural="pods", namespace=space, name="p")
+        assert found["limits"] == {"memory": 96 << 20}, "one container has no CPU limit"
+    finally:
+        cluster.kubectl("-n", space, "delete", "pod/p", "node/tiny", "--force", "--ignore-not-found")
+
+
+def test_changes_are_paged_without_status_updates(api, cluster, space):
+    cluster.apply(deployment("paged", replicas=1), space)
+    cluster.until("deployment", "paged", "Available", space)
+    query = {"namespace": space, "resource": "pods", "limit": 1}
+    assert api.call("changes", **query)["items"][0]["subresource"] == "status"
+    first = api.call("changes", **query, withoutStatus=True)
+    second = api.call("changes", **query, withoutStatus=True, before=first["next"])
+    assert (first["items"][0]["subresource"], first["more"]) == ("binding", True)
+    assert (second["items"][0]["type"], second["more"]) == ("created", False)

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Mapping
 
 from kajitori.api.meta import Object
-from kajitori.dashboard import components, editing, journal, objects
+from kajitori.dashboard import capacity, components, editing, journal, objects, permissions
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params
 from kajitori.why.connections import explain_connection
@@ -38,6 +38,8 @@ READS: Mapping[str, Call] = {
     "kinds": objects.kinds,
     "description": objects.description,
     "object": objects.read,
+    "denied": permissions.denied,
+    "nodeResources": capacity.node_resources,
     "revisions": objects.revisions,
     "yaml": editing.read,
     "why": _why,

@@ -17,25 +17,33 @@ from kajitori.dashboard.rows import row_of
 from kajitori.history import reading
 from kajitori.history.config_maps import config_map_users
 from kajitori.history.journey import journey as journey_of
+from kajitori.history.objects import is_status_update
 from kajitori.why.objects import CHILDREN
 from kajitori.why.reader import Reader
 
 CONFIG_MAPS_MAX = 25
 """Each one costs a query of the journal."""
+_FILTERED_PAGE = 200
 _ORDER = ("stale", "unknown", "current", "updates")
 _WITH_REPLICAS = {(each.api_version, each.kind) for each in CHILDREN if each.scale}
 
 
 async def changes(cluster: Cluster, params: Params) -> Object:
+    """One page. Without status updates it can be shorter than `limit`, although `more` follow."""
+    limit, is_filtered = params.number("limit"), params.flag("withoutStatus")
     found = await reading.changes(
         cluster.client,
         *_selection(params),
         before=params.number("before"),
-        limit=params.number("limit"),
+        limit=max(limit, _FILTERED_PAGE) if is_filtered else limit,
         detail="none" if params.text("detail") == "none" else "changes",
         actor=params.text("actor"),
     )
-    return found | {"items": list(map(_with_texts, found["items"]))}
+    kept = [change for change in found["items"] if not (is_filtered and is_status_update(change))]
+    shown = kept[: limit or None]
+    covered = shown if len(shown) < len(kept) else found["items"]
+    paging = {"more": found["more"] or len(shown) < len(kept), "next": covered[-1]["revision"] if covered else 0}
+    return found | paging | {"items": list(map(_with_texts, shown))}
 
 
 async def states(cluster: Cluster, params: Params) -> Object:

@@ -16,6 +16,7 @@ COMMANDS: dict[tuple[str, ...], tuple[str, ...]] = {
     ("annotate",): ("--overwrite",),
     ("apply", "--filename=-"): (),
     ("cordon",): (),
+    ("create", "--filename=-"): (),
     ("delete",): ("--wait=", "--ignore-not-found"),
     ("drain",): ("--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout="),
     ("patch",): ("--patch=",),

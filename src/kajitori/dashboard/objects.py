@@ -8,6 +8,7 @@ from kajitori.api.meta import Object, annotations_of, controller_of, uid_of
 from kajitori.api.redaction import redacted
 from kajitori.api.selectors import from_label_selector, from_label_set
 from kajitori.client.blocking import DISCOVERY, kinds_of
+from kajitori.dashboard.capacity import limits_of
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.editing import without_managers
 from kajitori.dashboard.health import health_of
@@ -44,7 +45,8 @@ async def description(cluster: Cluster, params: Params) -> str:
 
 async def read(cluster: Cluster, params: Params) -> Object:
     obj = await cluster.json(Target.of(params, named=True).path())
-    return {"object": redacted(without_managers(obj)), "health": health_of(obj), "selector": pod_selector(obj)}
+    facts = {"health": health_of(obj), "selector": pod_selector(obj), "limits": limits_of(obj)}
+    return {"object": redacted(without_managers(obj)), **facts}
 
 
 async def revisions(cluster: Cluster, params: Params) -> list[Object]:

@@ -96,7 +96,7 @@ async def _newest(client: Client, namespace: str, resource: str, name: str, sele
                 more = True
                 break
             before = change["revision"]
-            if selection.with_status or not _is_status_update(change):
+            if selection.with_status or not is_status_update(change):
                 items.append(_with_content(change))
             else:
                 omitted.append(before)
@@ -122,6 +122,6 @@ def is_of_status(difference: Object) -> bool:
     return bool(re.match(r"status($|[.\[])", difference["path"]))
 
 
-def _is_status_update(change: Object) -> bool:
+def is_status_update(change: Object) -> bool:
     """A write to the status subresource can also change labels and annotations."""
-    return change["subresource"] == "status" and all(map(is_of_status, change["changes"] or ()))
+    return change["subresource"] == "status" and all(map(is_of_status, change.get("changes") or ()))

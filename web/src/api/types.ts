@@ -18,9 +18,46 @@ export interface Ref {
   name: string;
 }
 
+export interface Probe {
+  httpGet?: { port: number | string; path?: string };
+  tcpSocket?: { port: number | string };
+  grpc?: { port: number };
+  exec?: { command?: string[] };
+  periodSeconds?: number;
+  failureThreshold?: number;
+}
+
 export interface Container {
   name: string;
   image?: string;
+  resources?: { requests?: Record<string, string>; limits?: Record<string, string> };
+  ports?: { containerPort: number; protocol?: string }[];
+  volumeMounts?: { name: string; mountPath: string; readOnly?: boolean }[];
+  startupProbe?: Probe;
+  readinessProbe?: Probe;
+  livenessProbe?: Probe;
+}
+
+export interface ContainerState {
+  running?: { startedAt: string };
+  waiting?: { reason?: string; message?: string };
+  terminated?: { reason?: string; exitCode: number; finishedAt?: string | null };
+}
+
+export interface ContainerStatus {
+  name: string;
+  restartCount: number;
+  state?: ContainerState;
+  lastState?: ContainerState;
+}
+
+/** CPU is in thousandths of a core, and memory in bytes. */
+export interface NodeResource {
+  name: string;
+  capacity: number;
+  allocatable: number;
+  /** Null if the user may not list all pods. */
+  requested: number | null;
 }
 
 export interface Condition {
@@ -45,9 +82,16 @@ export interface KubeObject {
     nodeName?: string;
     containers?: Container[];
     initContainers?: Container[];
+    ephemeralContainers?: Container[];
+    taints?: { key: string; value?: string; effect: string }[];
     template?: { spec?: { containers?: Container[]; initContainers?: Container[] } };
   };
-  status?: { conditions?: unknown };
+  status?: {
+    conditions?: unknown;
+    containerStatuses?: ContainerStatus[];
+    initContainerStatuses?: ContainerStatus[];
+    ephemeralContainerStatuses?: ContainerStatus[];
+  };
 }
 
 export interface Detail {
@@ -55,6 +99,8 @@ export interface Detail {
   health: Health;
   /** The label selector of its pods. */
   selector: string;
+  /** What the usage of a pod or node cannot exceed, in the units of a `Sample`. */
+  limits: { cpu?: number; memory?: number };
 }
 
 export interface Decision {
@@ -122,6 +168,8 @@ export interface Gap {
 export interface Changes {
   items: Change[];
   more: boolean;
+  /** The value of `before` for the next page. */
+  next: number;
   revision: number;
   gaps: Gap[];
   store?: string;
@@ -190,6 +238,7 @@ export interface ChangeQuery {
   resource?: string;
   name?: string;
   actor?: string;
+  withoutStatus?: boolean;
   before?: number;
   limit: number;
   detail: "none" | "changes";
@@ -205,6 +254,8 @@ export interface Calls {
   kinds: [Nothing, Kind[]];
   description: [{ apiVersion: string; plural: string; kind: string }, string];
   object: [Named, Detail];
+  denied: [Named & { actions: string[] }, string[]];
+  nodeResources: [{ name: string }, NodeResource[]];
   yaml: [Named & { reveal: boolean }, { text: string; redacted: boolean }];
   preview: [Named & { original: string; text: string }, { diff: string[] }];
   save: [Named & { original: string; text: string }, unknown];

@@ -18,6 +18,7 @@ type Selection = Pick<ChangeQuery, "namespace" | "resource" | "name">;
 /** `children` are further filters. */
 export function ChangeList({ query, children }: { query: Selection; children?: ComponentChildren }) {
   const actor = param("actor");
+  const withStatus = param("status") !== "";
   return (
     <div class="card">
       <div class="toolbar">
@@ -27,13 +28,18 @@ export function ChangeList({ query, children }: { query: Selection; children?: C
           checked={actor === "user"}
           onChange={(on) => setParams({ actor: on ? "user" : "", before: 0 })}
         />
+        <Checkbox
+          label={t("Show status updates", "ステータスの更新も表示")}
+          checked={withStatus}
+          onChange={(on) => setParams({ status: Number(on), before: 0 })}
+        />
       </div>
-      <Timeline query={{ ...query, actor }} />
+      <Timeline query={{ ...query, actor, withoutStatus: !withStatus }} />
     </div>
   );
 }
 
-function Timeline({ query }: { query: Selection & { actor: string } }) {
+function Timeline({ query }: { query: Selection & { actor: string; withoutStatus: boolean } }) {
   const before = Number(param("before")) || 0;
   const result = useCall(
     "changes",
@@ -43,7 +49,7 @@ function Timeline({ query }: { query: Selection & { actor: string } }) {
   const [opened, open] = useState<Change | null>(null);
   return (
     <Await result={result}>
-      {({ items, more, gaps }) => (
+      {({ items, more, next, gaps }) => (
         <>
           {items.length === 0 && (
             <Empty icon="history" title={t("No recorded changes", "記録された変更はありません")} />
@@ -76,7 +82,7 @@ function Timeline({ query }: { query: Selection & { actor: string } }) {
               </button>
             )}
             {more && (
-              <a class="button" href={here({ before: items.at(-1)?.revision })}>
+              <a class="button" href={here({ before: next })}>
                 {t("Older changes", "さらに古い変更")}
               </a>
             )}

@@ -18,13 +18,18 @@ interface Props {
   label: string;
   danger?: boolean;
   disabled?: boolean;
+  /** Whether the command was run before this view was opened. */
+  hasSucceeded?: boolean;
   onStart?(): void;
+  onSuccess?(): void;
   /** Shown after the command has succeeded. */
   children?: ComponentChildren;
 }
 
-export function RunCommand({ command, label, danger, disabled, onStart, children }: Props) {
-  const [run, setRun] = useState<{ command: Command; state: "running" | "succeeded" | "failed" } | null>(null);
+export function RunCommand({ command, label, danger, disabled, hasSucceeded, onStart, onSuccess, children }: Props) {
+  const [run, setRun] = useState<{ command: Command; state: "running" | "succeeded" | "failed" } | null>(
+    hasSucceeded ? { command, state: "succeeded" } : null,
+  );
   const [lines, setLines] = useState<string[]>([]);
   const abort = useMemo(() => new AbortController(), []);
   useEffect(() => () => abort.abort(), [abort]);
@@ -38,6 +43,7 @@ export function RunCommand({ command, label, danger, disabled, onStart, children
     setRun({ command, state: "running" });
     const succeeded = await runKubectl(command, print, abort.signal).catch((error) => print(problemOf(error).message));
     setRun({ command, state: succeeded ? "succeeded" : "failed" });
+    if (succeeded) onSuccess?.();
   }
 
   return (

@@ -1,4 +1,4 @@
-import type { Calls } from "../api/types";
+import type { Calls, Detail } from "../api/types";
 import { useCall } from "../api/use-call";
 import { bytes, cores, t } from "../lib/text";
 import { Card } from "../ui/layout";
@@ -7,7 +7,7 @@ import { Await } from "../ui/status";
 
 const SAMPLE_MS = 5000;
 
-export function UsageCard({ of }: { of: Calls["usage"][0] }) {
+export function UsageCard({ of, limits = {} }: { of: Calls["usage"][0]; limits?: Detail["limits"] }) {
   const result = useCall("usage", of, { everyMs: SAMPLE_MS });
   const isMissing = result.data?.length === 0 || result.error?.code === 404 || result.error?.code === 503;
   return (
@@ -23,11 +23,12 @@ export function UsageCard({ of }: { of: Calls["usage"][0] }) {
         <Await result={result}>
           {(samples) => (
             <div class="plots">
-              <Plot title="CPU" points={samples.map(([time, cpu]) => [time, cpu])} format={cores} />
+              <Plot title="CPU" points={samples.map(([time, cpu]) => [time, cpu])} format={cores} limit={limits.cpu} />
               <Plot
                 title={t("Memory", "メモリ")}
                 points={samples.map(([time, , memory]) => [time, memory])}
                 format={bytes}
+                limit={limits.memory}
               />
             </div>
           )}

@@ -8,7 +8,7 @@ export function healthText(health: Health): string {
   return {
     ok: t("Healthy", "正常"),
     done: t("Finished", "完了"),
-    waiting: t("Not ready", "準備未完了"),
+    waiting: t("Not ready", "処理中"),
     bad: t("Failing", "異常"),
     "": "",
   }[health];

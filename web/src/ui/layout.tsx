@@ -126,6 +126,23 @@ export function Table({ head, rows }: { head: string[]; rows: ComponentChildren[
   );
 }
 
+/** Names and their values, without the empty ones. */
+export function FactList({ facts }: { facts: [name: string, value: string][] }) {
+  return (
+    <dl class="facts">
+      {facts.map(
+        ([name, value]) =>
+          value && (
+            <div key={name}>
+              <dt>{name}</dt>
+              <dd>{value}</dd>
+            </div>
+          ),
+      )}
+    </dl>
+  );
+}
+
 export function Notes({ notes }: { notes: string[] }) {
   if (notes.length === 0) return null;
   return (

@@ -9,15 +9,16 @@ interface Props {
   /** Seconds since the epoch and values, oldest first; at least one. */
   points: [number, number][];
   format(value: number): string;
+  limit?: number | undefined;
 }
 
 /** A time series, with its current and highest value as text. */
-export function Plot({ title, points, format }: Props) {
+export function Plot({ title, points, format, limit }: Props) {
   const [end, last] = points.at(-1) ?? [0, 0];
   const start = Math.min(points[0]?.[0] ?? end, end - SPAN_S_MIN);
   const peak = Math.max(...points.map(([, value]) => value));
   const x = (time: number) => (1 + (98 * (time - start)) / (end - start)).toFixed(2);
-  const y = (value: number) => (97 - (80 * value) / (peak || 1)).toFixed(2);
+  const y = (value: number) => (97 - (80 * value) / (Math.max(peak, limit ?? 0) || 1)).toFixed(2);
   const runs: [number, number][][] = [];
   for (const point of points) {
     const run = runs.at(-1);
@@ -36,10 +37,12 @@ export function Plot({ title, points, format }: Props) {
         <path class="grid" d="M0 17H100M0 57H100M0 97H100" />
         <path class="area" d={runs.map((run) => `${line(run)}V97H${x(run[0]?.[0] ?? 0)}z`).join("")} />
         <path class="line" d={runs.map(line).join("")} />
+        {!!limit && <path class="limit" d={`M0 ${y(limit)}H100`} />}
         <path class="now" d={`M${x(end)} ${y(last)}h0`} />
       </svg>
       <div class="axis muted">
         <span>{clockTime(start * 1000)}</span>
+        {!!limit && <span>{t(`limit ${format(limit)}`, `上限 ${format(limit)}`)}</span>}
         <span>{clockTime(end * 1000)}</span>
       </div>
     </figure>

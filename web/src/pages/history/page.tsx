@@ -25,7 +25,7 @@ export function HistoryPage() {
         },
         {
           path: "configmaps",
-          label: t("Old ConfigMaps", "古いConfigMap"),
+          label: t("Old ConfigMaps", "未反映のConfigMap"),
           content: (
             <Card title={t(`ConfigMaps in use in ${shown}`, `${shown}で使用中のConfigMap`)}>
               <ConfigUses namespace={shown} />

@@ -60,13 +60,14 @@ export function ControlPlane({ recent }: { recent: Changes | undefined }) {
     const change = latest(type);
     return change && describe(change);
   };
+  const own = recent?.items.find((change) => change.user === about.value?.user);
   const isForeign = version.value !== "" && !version.value.includes("kajitori");
   return (
     <section class="control-plane">
       <h2>{t("Control plane", "コントロールプレーン")}</h2>
       <div class="components">
-        <Component name="user" title={t("You", "ユーザー")} fact={lastWrite("user") ?? about.value?.user} />
-        <Wire name="user" latest={latest("user")} />
+        <Component name="user" title={t("You", "ユーザー")} fact={own ? describe(own) : about.value?.user} />
+        <Wire name="user" latest={own} />
         <Component
           name="apiserver"
           title={t("API server", "APIサーバー")}

@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { canWrite, kindOf } from "../../api/cluster";
 import { cellOf, useRows } from "../../api/rows";
 import { href, param } from "../../lib/router";
@@ -10,6 +10,7 @@ import { Icon } from "../../ui/icon";
 import { Card } from "../../ui/layout";
 import { Loading } from "../../ui/status";
 import { type Lesson, type LessonStep, lessons, NAMESPACE, recovery, type Scene, SIMULATED } from "./lesson-plans";
+import { restartLesson, type StepRun, savedRun, saveRun } from "./lesson-progress";
 
 const lessonUrl = (lesson: Lesson, step = 0) => href([], { namespace: NAMESPACE, lesson: lesson.id, step });
 const listUrl = () => href([], { namespace: "" });
@@ -34,7 +35,7 @@ function LessonList() {
       <ol class="lessons">
         {lessons().map((lesson, place) => (
           <li key={lesson.id}>
-            <a href={lessonUrl(lesson)}>
+            <a href={lessonUrl(lesson)} onClick={() => restartLesson(lesson.id)}>
               <span class="number">{place + 1}</span>
               <span>
                 <strong>{lesson.title}</strong>
@@ -82,7 +83,7 @@ function OpenLesson({ lesson }: { lesson: Lesson }) {
   const next: [string, string] = isLast
     ? [t("Finish", "レッスンを終える"), listUrl()]
     : [t("Next step", "次のステップへ"), lessonUrl(lesson, place + 1)];
-  let body = step && <Step key={`${lesson.id}/${place}`} step={step} next={next} />;
+  let body = step && <Step key={`${lesson.id}/${place}`} lesson={lesson.id} place={place} step={step} next={next} />;
   if (!canWrite() || nodes.rows.length < lesson.nodes)
     body = nodes.synced || nodes.error ? <Requirements /> : <Loading />;
   return (
@@ -132,17 +133,32 @@ function useScene(): Scene {
   };
 }
 
-function Step({ step, next }: { step: LessonStep; next: [text: string, url: string] }) {
+function Step(props: { lesson: string; place: number; step: LessonStep; next: [text: string, url: string] }) {
+  const { lesson, place, step, next } = props;
   const scene = useScene();
-  const [before, setBefore] = useState<Scene | null>(null);
-  const command = step.command(before ?? scene);
+  const [saved] = useState(() => savedRun(lesson, place));
+  const [run, setRun] = useState<StepRun | null>(saved);
+  const [hasSucceeded, setSucceeded] = useState(saved !== null);
+  const command = run?.command ?? step.command(scene);
+  const before = run?.before;
+  const isDone = run !== null && hasSucceeded && (run.isDone || step.isDone(scene, run.before));
+  useEffect(() => {
+    if (run && isDone && !run.isDone) setRun({ ...run, isDone });
+    if (run && hasSucceeded) saveRun(lesson, place, { ...run, isDone });
+  }, [lesson, place, run, hasSucceeded, isDone]);
   return (
     <>
       <p>{step.task}</p>
       {command ? (
-        <RunCommand command={command} label={t("Run", "実行")} onStart={() => setBefore(scene)}>
+        <RunCommand
+          command={command}
+          label={t("Run", "実行")}
+          hasSucceeded={saved !== null}
+          onStart={() => setRun({ command, before: scene, isDone: false })}
+          onSuccess={() => setSucceeded(true)}
+        >
           <div class="outcome" aria-live="polite">
-            {before && step.isDone(scene, before) ? (
+            {before && isDone ? (
               <>
                 <p>{step.outcome}</p>
                 {step.write && <JourneyLink {...step.write(before)} />}

@@ -64,7 +64,7 @@ function Kinds() {
                   {unhealthy > 0 && (
                     <HealthBadge
                       health="waiting"
-                      text={t(`${count(unhealthy)} not ready`, `${count(unhealthy)}個が準備未完了`)}
+                      text={t(`${count(unhealthy)} not ready`, `${count(unhealthy)}個がReadyではありません`)}
                     />
                   )}
                   <strong>{synced ? count(rows.length) : "–"}</strong>

@@ -2,6 +2,7 @@
 import type { ComponentChildren, ComponentType } from "preact";
 import { useState } from "preact/hooks";
 import { named, resourceOf } from "../../api/cluster";
+import { usePermissions } from "../../api/permissions";
 import type { KubeObject, Ref } from "../../api/types";
 import { useCall } from "../../api/use-call";
 import { clockTime, t } from "../../lib/text";
@@ -161,6 +162,7 @@ export function Actions({ target, object }: { target: Ref; object: KubeObject | 
   const [opened, open] = useState<{ label: string; Form: ComponentType<Props>; object: KubeObject } | null>(null);
   const resource = resourceOf(target.kind);
   const isCordoned = object?.spec?.unschedulable === true;
+  const permitted = usePermissions(target, ["patch", "patch/scale", "delete"]);
   const actions: [label: string, form: ComponentType<Props>, applies: boolean][] = [
     [t("Scale", "スケール"), Scale, SCALED.includes(resource)],
     [t("Restart", "再起動"), Restart, ROLLED_OUT.includes(resource)],
@@ -180,6 +182,7 @@ export function Actions({ target, object }: { target: Ref; object: KubeObject | 
               key={label}
               type="button"
               class={Form === Delete ? "warning" : ""}
+              {...permitted(Form === Delete ? "delete" : Form === Scale ? "patch/scale" : "patch")}
               onClick={() => open({ label, Form, object })}
             >
               {label}

@@ -83,7 +83,7 @@ export function OwnerTree({ target, detail }: Root) {
       <a href={objectUrl(row)} aria-current={row.id === detail.object.metadata.uid ? "page" : undefined}>
         {row.name}
       </a>
-      <span class="muted">{brief(row)}</span>
+      <span class="muted">{[isNode && row.namespace, brief(row)].filter(Boolean).join(" · ")}</span>
     </>
   );
   return (

@@ -1,5 +1,5 @@
 import { useEffect } from "preact/hooks";
-import { CLUSTER_SCOPE, kindOf, loadKinds, namespace, resourceOf } from "../../api/cluster";
+import { CLUSTER_SCOPE, canWrite, kindOf, loadKinds, namespace, resourceOf } from "../../api/cluster";
 import { useRows } from "../../api/rows";
 import type { Kind } from "../../api/types";
 import { useCall } from "../../api/use-call";
@@ -8,6 +8,7 @@ import { t } from "../../lib/text";
 import { kindText } from "../../parts/glossary";
 import { Checkbox, CommandLine, Search } from "../../ui/controls";
 import { PageHeader } from "../../ui/layout";
+import { Create } from "./create";
 import { KindList } from "./kind-list";
 import { ObjectView } from "./object";
 import { RowTable } from "./table";
@@ -54,7 +55,9 @@ function List({ kind }: { kind: Kind }) {
   const scope = kind.namespaced ? [namespace() ? `--namespace=${namespace()}` : "--all-namespaces"] : [];
   return (
     <>
-      <PageHeader title={kind.kind} lead={kindText(kind) || fromSchema || apiVersion} />
+      <PageHeader title={kind.kind} lead={kindText(kind) || fromSchema || apiVersion}>
+        {canWrite() && kind.verbs.includes("create") && <Create kind={kind} />}
+      </PageHeader>
       <div class="toolbar">
         <Search
           shortcut
@@ -63,7 +66,7 @@ function List({ kind }: { kind: Kind }) {
           onChange={(q) => typeParams({ q })}
         />
         <Checkbox
-          label={t("Only unhealthy", "正常でないもののみ")}
+          label={t("Only unhealthy", "問題があるものだけ")}
           checked={param("unhealthy") !== ""}
           onChange={(on) => setParams({ unhealthy: Number(on) })}
         />

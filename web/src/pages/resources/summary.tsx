@@ -2,10 +2,13 @@ import { EXPLAINED, resourceOf } from "../../api/cluster";
 import { isUnhealthy, type Rows } from "../../api/rows";
 import type { Condition, Detail, Ref } from "../../api/types";
 import { clockTime, t } from "../../lib/text";
+import { columnName } from "../../parts/columns";
 import { ConfigUses } from "../../parts/config-uses";
 import { Why } from "../../parts/explanation";
 import { UsageCard } from "../../parts/usage";
-import { Card, Table } from "../../ui/layout";
+import { Card, FactList, Table } from "../../ui/layout";
+import { Capacity } from "./capacity";
+import { Containers } from "./containers";
 import { OwnerTree } from "./owners";
 
 const ANNOTATION_MAX = 80;
@@ -27,9 +30,14 @@ export function Summary({ target, detail, row }: { target: Ref; detail: Detail; 
             <ConfigUses namespace={namespace} name={name} />
           </Card>
         )}
+        {resource === "pods" && <Containers pod={detail.object} />}
+        {resource === "nodes" && <Capacity name={name} node={detail.object} />}
         <OwnerTree target={target} detail={detail} />
         {(isMeasured || detail.selector) && (
-          <UsageCard of={isMeasured ? { namespace, name } : { namespace, labels: detail.selector }} />
+          <UsageCard
+            limits={detail.limits}
+            of={isMeasured ? { namespace, name } : { namespace, labels: detail.selector }}
+          />
         )}
         <Conditions conditions={detail.object.status?.conditions} />
       </div>
@@ -40,10 +48,8 @@ export function Summary({ target, detail, row }: { target: Ref; detail: Detail; 
 
 function Facts({ detail, row: { rows, columns } }: { detail: Detail; row: Rows }) {
   const { labels = {}, annotations = {}, creationTimestamp } = detail.object.metadata;
-  const images = detail.object.spec?.containers;
-  const facts = [
-    ...columns.map((column, place) => [column.name, String(rows[0]?.cells[place] ?? "")]),
-    [t("Images", "イメージ"), Array.isArray(images) ? images.map((container) => container?.image).join(", ") : ""],
+  const facts: [string, string][] = [
+    ...columns.map((column, place): [string, string] => [columnName(column.name), String(rows[0]?.cells[place] ?? "")]),
     [t("Created", "作成日時"), creationTimestamp ? clockTime(creationTimestamp) : ""],
   ];
   const pairs = (title: string, values: Record<string, string>) =>
@@ -62,17 +68,7 @@ function Facts({ detail, row: { rows, columns } }: { detail: Detail; row: Rows }
     );
   return (
     <Card title={t("Details", "詳細")}>
-      <dl class="facts">
-        {facts.map(
-          ([name, value]) =>
-            value && (
-              <div key={name}>
-                <dt>{name}</dt>
-                <dd>{value}</dd>
-              </div>
-            ),
-        )}
-      </dl>
+      <FactList facts={facts} />
       {pairs(t("Labels", "ラベル"), labels)}
       {pairs(t("Annotations", "アノテーション"), annotations)}
     </Card>

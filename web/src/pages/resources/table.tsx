@@ -4,9 +4,9 @@ import { objectUrl } from "../../api/cluster";
 import { isOutage } from "../../api/http";
 import type { Row, Rows } from "../../api/rows";
 import type { Kind } from "../../api/types";
-import { language } from "../../lib/preferences";
 import { param, setParams } from "../../lib/router";
 import { age, count, t } from "../../lib/text";
+import { columnName } from "../../parts/columns";
 import { HealthMark } from "../../ui/health";
 import { Icon } from "../../ui/icon";
 import { Empty } from "../../ui/layout";
@@ -17,25 +17,6 @@ import { type Field, useShownRows } from "./shown-rows";
 const ROW_PX = 36;
 const OVERSCAN = 6;
 const SAMPLED_ROWS = 300;
-
-const JAPANESE: Record<string, string> = {
-  Name: "名前",
-  Age: "経過時間",
-  Status: "ステータス",
-  Restarts: "再起動",
-  Node: "ノード",
-  Type: "タイプ",
-  Reason: "理由",
-  Message: "メッセージ",
-  Object: "オブジェクト",
-  Data: "データ",
-  "Up-to-date": "最新",
-  Available: "利用可能",
-  Desired: "目標数",
-  Current: "現在数",
-  Version: "バージョン",
-  Roles: "ロール",
-};
 
 function fieldsOf({ columns }: Rows, kind: Kind, showsNamespace: boolean, isWide: boolean): Field[] {
   const cells = columns.flatMap(({ name, wide }, place) =>
@@ -122,8 +103,7 @@ export function RowTable({ list, kind, showsNamespace }: { list: Rows; kind: Kin
                       setParams({ sort: field === sorting && !isDescending ? `-${field.name}` : field.name })
                     }
                   >
-                    {(language.value === "ja" && Object.hasOwn(JAPANESE, field.name) && JAPANESE[field.name]) ||
-                      field.name}
+                    {columnName(field.name)}
                     {field === sorting && <Icon name={isDescending ? "down" : "up"} />}
                   </button>
                 </th>

@@ -3,6 +3,7 @@ import { FitAddon } from "@xterm/addon-fit";
 import { Terminal as Xterm } from "@xterm/xterm";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { openSocket } from "../../api/http";
+import { usePermissions } from "../../api/permissions";
 import type { Container, Ref } from "../../api/types";
 import { styleNonce } from "../../lib/preferences";
 import { param, setParams } from "../../lib/router";
@@ -87,13 +88,9 @@ function openShell(parent: HTMLElement, query: URLSearchParams, onEnd: (failure:
 }
 
 /** The shell starts only on request, because a link must not run anything. */
-export default function Terminal({
-  target: { namespace, name },
-  containers,
-}: {
-  target: Ref;
-  containers: Container[];
-}) {
+export default function Terminal({ target, containers }: { target: Ref; containers: Container[] }) {
+  const { namespace, name } = target;
+  const permitted = usePermissions(target, ["create/exec"]);
   const container = param("container") || (containers[0]?.name ?? "");
   const parent = useRef<HTMLDivElement>(null);
   const close = useRef(() => {});
@@ -117,7 +114,12 @@ export default function Terminal({
   return (
     <div class="card fill">
       <div class="toolbar">
-        <button type="button" class={state.isOpen ? "" : "primary"} onClick={state.isOpen ? stop : start}>
+        <button
+          type="button"
+          class={state.isOpen ? "" : "primary"}
+          {...permitted("create/exec")}
+          onClick={state.isOpen ? stop : start}
+        >
           {state.isOpen ? t("Close the shell", "シェルを閉じる") : t("Open a shell", "シェルを開く")}
         </button>
         <Select

@@ -2,6 +2,7 @@
 import { useCallback, useState } from "preact/hooks";
 import { canWrite, named, resourceOf } from "../../api/cluster";
 import { call, type Problem, problemOf } from "../../api/http";
+import { usePermissions } from "../../api/permissions";
 import type { Ref } from "../../api/types";
 import { useCall } from "../../api/use-call";
 import { t } from "../../lib/text";
@@ -28,6 +29,7 @@ export function YamlView({ target, version }: { target: Ref; version: string }) 
   const [reveal, setReveal] = useState(false);
   const [mode, setMode] = useState<"view" | "edit" | "saved">(drafts.has(key) ? "edit" : "view");
   const result = useCall("yaml", { ...named(target), reveal }, { refresh: version });
+  const permitted = usePermissions(target, ["update"])("update");
   const edit = (text: string) => {
     drafts.set(key, { original: text, text });
     setMode("edit");
@@ -44,7 +46,7 @@ export function YamlView({ target, version }: { target: Ref; version: string }) 
         <div class="card">
           <div class="toolbar">
             {canWrite() && target.kind.verbs.includes("update") && (
-              <button type="button" disabled={redacted} onClick={() => edit(text)}>
+              <button type="button" {...permitted} disabled={redacted || permitted.disabled} onClick={() => edit(text)}>
                 {t("Edit", "編集")}
               </button>
             )}
