@@ -7,6 +7,7 @@ import pytest
 from kajitori.testing.nursery import Nursery
 
 from kajitori.api.yaml_documents import dump_yaml
+from kajitori.testing.report import sections
 from tests.support.command_line import kajitori
 from tests.support.why import pod, workload
 
@@ -30,10 +31,31 @@ def test_a_pod_and_a_manifest_are_explained(cluster, capsys, monkeypatch):
     assert 'User "nobody" cannot get resource "pods"' in capsys.readouterr().err
 
 
+def test_a_scan_fails_with_findings_and_its_command_reaches_the_same_cluster(cluster, capsys, monkeypatch):
+    monkeypatch.setenv("KUBECONFIG", "/absent")
+    own = ("--kubeconfig", cluster.kubeconfig)
+    assert kajitori("why", "-n", "default", *own) == 0
+    assert capsys.readouterr().out == "No findings in the namespace default.\n"
+    cluster.apply(workload("Deployment", "web", 2, serviceAccountName="runner"))
+    cluster.until("deployment", "web", "ReplicaFailure")
+    assert kajitori("why", "-A", "-o", "json", *own) == 1
+    (finding,) = orjson.loads(capsys.readouterr().out)["findings"]
+    assert finding["command"] == f"kubectl --kubeconfig={cluster.kubeconfig} create serviceaccount runner -n default"
+    assert (kajitori("why", "deploy/web", *own), kajitori("why", "deploy/web", "--exit-code", *own)) == (0, 1)
+    assert "[creation-rejected]" in dict(sections(cluster, cluster.began_at))["findings of kajitori why"]
+    capsys.readouterr()
+    assert kajitori("why", "--as", "nobody", *own) == 1
+    assert "is unknown" in capsys.readouterr().out
+    assert kajitori("why", "can-i", "list", "po", "--as", "nobody", *own) == 0
+    assert "User nobody may not list pods in the namespace default." in capsys.readouterr().out
+
+
 @pytest.mark.parametrize(
     ("arguments", "code", "message"),
     [
-        ((), 2, "give either KIND/NAME or -f FILE"),
+        (("web", "-f", "-"), 2, "give either KIND/NAME or -f FILE"),
+        (("web", "-A"), 2, "-A is for a scan"),
+        (("can-i", "list"), 2, "give can-i VERB RESOURCE"),
         (("default/pod/web",), 2, "give one object as KIND/NAME"),
         (("pod/web",), 1, "found no kubeconfig"),
     ],

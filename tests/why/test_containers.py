@@ -1,10 +1,34 @@
+import asyncio
+
 import pytest
 
-from kajitori.why.containers import runtime_causes
+from kajitori.api.meta import object_reference
+from kajitori.testing.cluster import ControlPlane
+from kajitori.why.objects import explain
 from tests.support.why import pod
 
 CRASHING = {"waiting": {"reason": "CrashLoopBackOff"}}
 CREATING = {"waiting": {"reason": "ContainerCreating"}}
+
+
+def runtime_causes(document, events, images=()):
+    """The causes for a pod whose status and events a kubelet has written."""
+
+    async def run():
+        async with ControlPlane() as plane:
+            status = {"conditions": [{"type": "Ready", "status": "True"}], "images": [{"names": list(images)}]}
+            await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}, "status": status})
+            document["spec"]["nodeName"] = "n"
+            about = object_reference(await plane.add(document))
+            for event in events:
+                own = {
+                    "metadata": {"name": "e", "namespace": "default"},
+                    "involvedObject": about | event["involvedObject"],
+                }
+                await plane.add({"apiVersion": "v1", "kind": "Event", **event, **own})
+            return (await explain(plane.client, "pod", "p", "default", plane.clock)).causes
+
+    return asyncio.run(run())
 
 
 def warning(reason, message, container=""):
@@ -23,7 +47,7 @@ def crashed(**ended):
             {"state": {"waiting": {"reason": "ImagePullBackOff", "message": "Back-off"}}},
             warning("Failed", "Failed to pull image: not found", "app"),
             "image",
-            "container app: Failed to pull image: not found",
+            "the registry has no such image or tag",
         ),
         (
             {"state": {"waiting": {"reason": "CreateContainerConfigError", "message": "no key"}}},
@@ -42,7 +66,9 @@ def crashed(**ended):
 )
 def test_the_cause_comes_from_the_status_and_the_events(status, event, category, words):
     document = pod("p")
-    document["spec"]["containers"][0]["readinessProbe"] = {"tcpSocket": {"port": 80}}
+    document["spec"]["containers"][0] |= {
+        f"{each}Probe": {"tcpSocket": {"port": 80}} for each in ("readiness", "liveness")
+    }
     document["status"] = {"phase": "Pending", "containerStatuses": [{"name": "app", **status}]}
     (cause,) = runtime_causes(document, [event] if event else [])
     assert (cause.category, words in cause.message, bool(cause.fix)) == (category, True, True)
@@ -57,11 +83,10 @@ def with_status(**status):
     return pod("p") | {"status": {"phase": "Running", "containerStatuses": [{"name": "app", **status}]}}
 
 
-@pytest.mark.parametrize("code", [0, 1, 126, 127])
-def test_every_exit_points_to_the_log(code):
+@pytest.mark.parametrize(("code", "case"), [(0, "finished"), (1, "silent"), (126, "not_run"), (127, "not_run")])
+def test_the_exit_code_selects_the_case(code, case):
     (cause,) = runtime_causes(with_status(**crashed(exitCode=code)), [])
-    assert cause.fix.startswith("read its log: `kubectl logs -n default p -c app --previous`")
-    assert ("shared library" in cause.message) == (code == 127)
+    assert (cause.check, cause.case, cause.parameters["code"]) == ("container-exit", case, str(code))
 
 
 @pytest.mark.parametrize(

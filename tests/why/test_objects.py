@@ -128,8 +128,8 @@ async def test_workloads_whose_pods_admission_rejects(cluster):
     assert render(await why(cluster, "Deployment", "fine")) == "Deployment default/fine has 1 of 1 pods ready."
     with pytest.raises(WhyError, match="pod 'absent' was not found in the namespace 'default'"):
         await why(cluster, "pod", "absent")
-    with pytest.raises(WhyError, match="cannot explain the kind 'secret': use one of pod, deployment"):
-        await why(cluster, "secret", "any")
+    with pytest.raises(WhyError, match="the server has no kind 'widget'"):
+        await why(cluster, "widget", "any")
 
 
 def test_messages_cannot_control_the_terminal():

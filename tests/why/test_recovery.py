@@ -3,8 +3,8 @@
 import pytest
 
 from kajitori.api.kinds import apps, core
-from kajitori.why.containers import RECENT_S
 from kajitori.why.explanation import WhyError
+from kajitori.why.facts.containers import RECENT_S
 from kajitori.why.objects import explain
 from kajitori.why.text import render
 from tests.support.why import in_cluster, workload

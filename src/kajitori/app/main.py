@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from kajitori.cli import reports
     from kajitori.why.chain import Chain
     from kajitori.why.explanation import Explanation
+    from kajitori.why.facts.rbac import Request
+    from kajitori.why.scan import Scan
 
 
 class Kajitori:
@@ -221,23 +223,26 @@ class Kajitori:
         return why(options, kind, name)
 
     def why_url(self, options: WhyOptions, url: str) -> Chain:
-        from kajitori.app.commands.why import query_cluster
-        from kajitori.why.urls import explain_url
+        from kajitori.app.commands.why import why_url
 
-        return query_cluster(options, lambda client, namespace: explain_url(client, url, namespace))
+        return why_url(options, url)
 
     def why_connection(
         self, options: WhyOptions, source: str, target: tuple[str, str], port: str, protocol: str
     ) -> Chain:
-        from kajitori.app.commands.why import query_cluster
-        from kajitori.why.connections import explain_connection
+        from kajitori.app.commands.why import why_connection
 
-        return query_cluster(
-            options,
-            lambda client, own: explain_connection(
-                client, (own, source), (target[0] or own, target[1]), port, protocol
-            ),
-        )
+        return why_connection(options, source, target, port, protocol)
+
+    def why_scan(self, options: WhyOptions, *, all_namespaces: bool) -> Scan:
+        from kajitori.app.commands.why import why_scan
+
+        return why_scan(options, all_namespaces=all_namespaces)
+
+    def why_denied(self, options: WhyOptions, request: Request, *, all_namespaces: bool) -> Explanation:
+        from kajitori.app.commands.why import why_denied
+
+        return why_denied(options, request, all_namespaces=all_namespaces)
 
     def why_manifests(self, options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
         from kajitori.app.commands.why import why_manifests

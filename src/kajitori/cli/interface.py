@@ -11,6 +11,8 @@ if TYPE_CHECKING:
     from kajitori.cli import reports
     from kajitori.why.chain import Chain
     from kajitori.why.explanation import Explanation
+    from kajitori.why.facts.rbac import Request
+    from kajitori.why.scan import Scan
 
 
 class CommandError(Exception):
@@ -113,6 +115,8 @@ class WhyOptions:
     context: str
     user: str
     namespace: str
+    may_exec: bool = False
+    """Whether `why` may read the listening ports in containers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -238,6 +242,11 @@ class Application(Protocol):
         """Serves until it is stopped. `show_url` gets each sign-in URL."""
 
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation: ...
+
+    def why_scan(self, options: WhyOptions, *, all_namespaces: bool) -> Scan: ...
+
+    def why_denied(self, options: WhyOptions, request: Request, *, all_namespaces: bool) -> Explanation:
+        """A request without a user is one of the kubeconfig's user, in the namespace of the options."""
 
     def why_url(self, options: WhyOptions, url: str) -> Chain: ...
 

@@ -1,4 +1,4 @@
-"""Rates an object of any kind. Pods and workloads are healthy exactly when `kajitori why` says so."""
+"""Rates an object of any kind. Pods and workloads are rated by their status, as in the summary of `kajitori why`."""
 
 from typing import Literal
 
@@ -6,8 +6,8 @@ from kajitori.api.columns.pods import pod_status
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.resource import Resource
-from kajitori.why.objects import CHILDREN, state_of
-from kajitori.why.pods import is_healthy
+from kajitori.why.facts.status import is_healthy, state_of
+from kajitori.why.kinds import CHILDREN
 
 Health = Literal["ok", "done", "waiting", "bad", ""]
 """Empty for an object without a status."""

@@ -18,7 +18,7 @@ from kajitori.history import reading
 from kajitori.history.config_maps import config_map_users
 from kajitori.history.journey import journey as journey_of
 from kajitori.history.objects import is_status_update
-from kajitori.why.objects import CHILDREN
+from kajitori.why.kinds import CHILDREN
 from kajitori.why.reader import Reader
 
 CONFIG_MAPS_MAX = 25

@@ -1,11 +1,23 @@
 """The sections that the report of a failed test gets about its cluster. None contains the data of Secrets."""
 
+import asyncio
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
+from kajitori.api.errors import StatusError
 from kajitori.app.commands.history import Change, object_changes
+from kajitori.app.test_cluster.requests import UNDISTURBED_KUBECONFIG
 from kajitori.client.blocking import ApiFailure
+from kajitori.client.http import HttpClient
+from kajitori.client.interface import Disconnected
+from kajitori.client.kubeconfig import read_kubeconfig
+from kajitori.kit.clock import SystemClock
 from kajitori.testing.handle import Cluster
+from kajitori.why.explanation import WhyError
+from kajitori.why.scan import Scan, scan
+from kajitori.why.text import render_scan
+from kajitori.why.view import View
 
 _LINES_MAX = 400
 """The length of a section; its oldest lines are left out."""
@@ -13,11 +25,13 @@ _DIFF_LINES_MAX, _DIFFS_LINES_MAX = 150, 1000
 """The length of one object's diff, and of all diffs. Further objects are only named."""
 _NAMED_MAX = 400
 _REQUESTS_MAX = 50
+_SCAN_S = 20.0
 
 
 def sections(cluster: Cluster, since: str) -> Iterator[tuple[str, str]]:
     """Titles and texts. `since` is the revision at which the test began."""
     parts: dict[str, Callable[[], list[str]]] = {
+        "findings of kajitori why": lambda: _findings(cluster),
         "events": lambda: _newest(cluster.events()),
         "fault rules": lambda: _newest(_faults(cluster)),
         "last requests of clients": lambda: _newest(_requests(cluster), _REQUESTS_MAX),
@@ -33,6 +47,25 @@ def sections(cluster: Cluster, since: str) -> Iterator[tuple[str, str]]:
         except Exception as error:  # the report of the test itself matters more
             yield "it does not respond", repr(error)
             return
+
+
+def _findings(cluster: Cluster) -> list[str]:
+    """In a thread of its own, because the test may have a running event loop."""
+
+    async def examine() -> Scan:
+        client = HttpClient(read_kubeconfig(undisturbed if undisturbed.exists() else cluster.kubeconfig), SystemClock())
+        try:
+            return await asyncio.wait_for(scan(View(client)), _SCAN_S)
+        finally:
+            await client.close()
+
+    undisturbed = cluster.kubeconfig.with_name(UNDISTURBED_KUBECONFIG)
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            found = pool.submit(asyncio.run, examine()).result()
+        except (StatusError, Disconnected, WhyError, TimeoutError) as error:
+            return [f"not available: {error}"]
+    return render_scan(found).splitlines()[:_LINES_MAX] if found.findings or found.progressing else []
 
 
 def _faults(cluster: Cluster) -> list[str]:

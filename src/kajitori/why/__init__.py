@@ -1,6 +1,10 @@
-"""Explains why a pod or a workload is in its state, and whether a manifest would fit.
+"""Finds the root cause of what is broken in a cluster, with the permissions of the user's own client.
 
-`objects.explain` and `manifests.explain_manifests` take a client and return `Explanation` values, which `text` renders.
-`urls.explain_url` and `connections.explain_connection` return a `Chain`; they share the network's matching code.
-Everything is read with the client's own permissions.
+`view` reads the cluster. Each module of `checks` is one rule over that view, declared with `check`; `facts` has what
+several of them share, and `repairs` builds their commands. `objects` applies the checks to an object and its
+children, `scan` to a namespace or the cluster, and `changes` adds the write that preceded a failure. `text` renders
+the results.
+
+`manifests` tries whether workloads would fit, and `access` explains a denied request. `urls` and `connections` return
+a `Chain`; they share the network's matching code.
 """

@@ -6,6 +6,8 @@ from typing import Literal
 
 from kajitori.api.meta import Object
 from kajitori.kit.terminal import printable
+from kajitori.why.explanation import Cause
+from kajitori.why.text import cause_lines
 
 State = Literal["ok", "broken", "unknown"]
 
@@ -32,6 +34,8 @@ class Chain:
     subject: str
     hops: list[Hop] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    causes: list[Cause] = field(default_factory=list)
+    """The findings about the objects of the hops."""
 
     @property
     def ok(self) -> bool:
@@ -48,7 +52,8 @@ class Chain:
 
     def document(self) -> Object:
         hops = [asdict(hop) for hop in self.hops]
-        return {"subject": self.subject, "ok": self.ok, "summary": self.summary, "hops": hops, "notes": self.notes}
+        details = {"hops": hops, "notes": self.notes, "causes": [each.document() for each in self.causes]}
+        return {"subject": self.subject, "ok": self.ok, "summary": self.summary, **details}
 
     def text(self) -> str:
         return "\n".join(map(printable, self._lines()))
@@ -59,6 +64,8 @@ class Chain:
             yield f"  {hop.state:8}{hop.subject}: {hop.message}"
             if hop.fix:
                 yield f"  {'':8}Fix: {hop.fix}"
+        for cause in self.causes:
+            yield from ("", *(f"  {line}" for line in cause_lines(cause)))
         if self.notes:
             yield ""
         yield from (f"  Note: {note}." for note in self.notes)

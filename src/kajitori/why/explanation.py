@@ -1,9 +1,11 @@
 """The result of `kajitori why`."""
 
-from dataclasses import dataclass, field
-from typing import Literal
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
+from typing import Literal, NamedTuple
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.resource import Resource
 
 Category = Literal[
     "scheduling",
@@ -18,21 +20,89 @@ Category = Literal[
     "quota",
     "admission",
     "workload",
+    "access",
+    "deletion",
 ]
+State = Literal["healthy", "progressing", "unknown", "broken"]
+"""`progressing` may end by itself; `unknown` means that the evidence does not suffice."""
+STATES: tuple[State, ...] = ("healthy", "progressing", "unknown", "broken")
+"""From the best to the worst."""
 
 
 class WhyError(Exception):
     """No explanation can be given; the message names the object, the reason and the fix."""
 
 
+class Ref(NamedTuple):
+    """An object, which need not exist."""
+
+    group: str
+    kind: str
+    namespace: str
+    name: str
+
+    @classmethod
+    def of(cls, obj: Object) -> "Ref":
+        return cls(obj["apiVersion"].rpartition("/")[0], obj["kind"], namespace_of(obj), name_of(obj))
+
+    @classmethod
+    def to(cls, resource: Resource, name: str, namespace: str = "") -> "Ref":
+        return cls(resource.group, resource.kind, namespace if resource.namespaced else "", name)
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
+
+
+class Evidence(NamedTuple):
+    """A quotation. `text` may have several lines."""
+
+    source: str
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """A write from the journal. `fields` have `path`, `old` and `new`; `undo` is a command line that reverts it."""
+
+    object: Ref
+    type: str
+    time: str
+    user: str
+    fields: Sequence[Object] = ()
+    undo: str = ""
+
+
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """`reason` is the machine-readable reason of the status, condition or event that shows the cause."""
+    """`reason` is the machine-readable reason of the status, condition or event that shows the cause.
+
+    `message` and `fix` are the texts of the `case` of the `check`, filled with `parameters`. `command` is a line for a
+    POSIX shell that applies the fix. `root` is the object at fault. A symptom follows from a cause in a child.
+    """
 
     category: Category
     reason: str
     message: str
     fix: str = ""
+    check: str = ""
+    case: str = ""
+    parameters: Mapping[str, str] = field(default_factory=dict)
+    evidence: Sequence[Evidence] = ()
+    command: str = ""
+    root: Ref | None = None
+    state: State = "broken"
+    is_symptom: bool = False
+    change: Change | None = None
+
+    def document(self) -> Object:
+        texts = ("category", "reason", "message", "fix", "check", "case", "command", "state")
+        return {name: getattr(self, name) for name in texts} | {
+            "parameters": dict(self.parameters),
+            "evidence": [each._asdict() for each in self.evidence],
+            "root": self.root._asdict() if self.root else None,
+            "symptom": self.is_symptom,
+            "change": asdict(self.change) | {"object": self.change.object._asdict()} if self.change else None,
+        }
 
 
 @dataclass(slots=True)
@@ -55,6 +125,19 @@ class Explanation:
     similar: int = 0
     """The number of further pods in the same state that this one stands for."""
     children: list["Explanation"] = field(default_factory=list)
+    state: State = "healthy"
+    """The worst of the object's own state, its causes and its children."""
+
+    def walk(self) -> Iterator["Explanation"]:
+        yield self
+        for child in self.children:
+            yield from child.walk()
+
+    def root_causes(self) -> list[Cause]:
+        """The causes of the whole tree, without those that follow from others."""
+        below = [cause for child in self.children for cause in child.root_causes()]
+        is_explained = any(cause.state != "progressing" for cause in below)
+        return [cause for cause in self.causes if not (cause.is_symptom and is_explained)] + below
 
     def document(self) -> Object:
         return {
@@ -62,12 +145,10 @@ class Explanation:
             "namespace": self.namespace,
             "name": self.name,
             "ok": self.ok,
+            "state": self.state,
             "summary": self.summary,
             "node": self.node,
-            "causes": [
-                {"category": each.category, "reason": each.reason, "message": each.message, "fix": each.fix}
-                for each in self.causes
-            ],
+            "causes": [each.document() for each in self.causes],
             "decision": self.decision,
             "fit": self.fit,
             "notes": self.notes,

@@ -4,7 +4,8 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from kajitori.api.kinds import networking
+from kajitori.api.errors import NotFound
+from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, annotations_of, key_of, name_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX, class_names, class_of
 from kajitori.network.envoy.resources.clusters import Backend
@@ -32,13 +33,13 @@ class Entrance:
 
 def rule_for(request: HttpRequest, ingresses: Sequence[Object]) -> Rule | None:
     """The rule that takes the request, among the Ingresses of one controller."""
-    routing = route([read_ingress(ingress, _with_ca) for ingress in by_age(ingresses)])
+    routing = route([read_ingress(ingress, with_unread_ca) for ingress in by_age(ingresses)])
     by_host, path = routing.by_host(), request.canonical_path or request.merged_path
     rules = [*by_host[request.virtual_host(by_host) or ""], *filter(None, [routing.default])]
     return next((rule for rule in rules if request.matches(match_of(rule), path)), None)
 
 
-def _with_ca(settings: Settings) -> Settings:
+def with_unread_ca(settings: Settings) -> Settings:
     """Secrets are not read: the CA of client certificates is taken to be usable."""
     auth = settings.client_auth
     return replace(settings, client_auth=replace(auth, ca="unread")) if auth else settings
@@ -74,11 +75,27 @@ async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Seque
         hops.append(Hop("Ingress", *rule.owner, "unknown", "NoAddress", problem, fix))
     if other is not None:
         reader.note(f"another controller serves Ingress {rule.owner}; its paths were matched as in ingress-nginx")
+    hops += await _certificate_hops(reader, request, ingress)
     hop = _hop(request, rule, is_ours=other is None)
     for note in _conditions(request, rule):
         reader.note(note)
     backends = [rule.backend] if rule.backend and hop.reason == "Matched" else []
     return Entrance([*hops, hop], backends, bool(rule.host))
+
+
+async def _certificate_hops(reader: Reader, request: HttpRequest, ingress: Object) -> list[Hop]:
+    """None if the Secret of an HTTPS request exists."""
+    namespace, wanted = key_of(ingress).namespace, {request.host, f"*.{request.host.partition('.')[2]}"}
+    entries = (ingress.get("spec") or {}).get("tls") or () if request.scheme == "https" else ()
+    names = [each.get("secretName") for each in entries if wanted & set(each.get("hosts") or wanted)]
+    for name in filter(None, names[:1]):
+        try:
+            if await reader.get(core.SECRET, name, namespace) is None:
+                return [Hop("Secret", namespace, name, "unknown", "Forbidden", "you may not get the certificate")]
+        except NotFound:
+            message, fix = "it does not exist, so clients get a default certificate", "create it in this namespace"
+            return [Hop("Secret", namespace, name, "broken", "NoCertificate", message, fix)]
+    return []
 
 
 def _routing_only(ingress: Object) -> Object:

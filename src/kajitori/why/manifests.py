@@ -14,8 +14,8 @@ from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
 from kajitori.why.admission import QuotaBudget, rejection_cause
 from kajitori.why.explanation import Cause, Explanation, WhyError
-from kajitori.why.objects import CHILDREN
-from kajitori.why.pods import decision_causes
+from kajitori.why.facts.scheduling import decision_causes
+from kajitori.why.kinds import CHILDREN
 from kajitori.why.reader import Reader, without_scheduler
 
 _DRY_RUN = "?dryRun=All&fieldValidation=Strict"

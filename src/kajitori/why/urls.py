@@ -1,17 +1,22 @@
 """Explains the way of a request for a URL: Ingress or HTTPRoute, Service, endpoints and pods. Nothing is sent."""
 
+import re
 from collections.abc import Sequence
+from contextlib import suppress
 
-from kajitori.api.kinds import networking
-from kajitori.api.meta import Object
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, key_of
+from kajitori.api.services import load_balancer_addresses
 from kajitori.client.interface import Client
 from kajitori.network.envoy.resources.clusters import Backend, service_named
 from kajitori.why.chain import Chain, Hop
+from kajitori.why.facts.status import status_of
 from kajitori.why.gateway_routes import through_gateways
 from kajitori.why.http_request import HttpRequest
 from kajitori.why.ingress_routes import Entrance, through_ingress
 from kajitori.why.reader import Reader
 from kajitori.why.services import service_hops
+from kajitori.why.view import Unreadable, View
 
 _FROM_A_POD = "check a client with `kajitori why pod/CLIENT --to POD:PORT`"
 _FROM_THE_PROXY = "allow the proxy; the built-in one needs an ipBlock with its node's IP, unless the pod runs there"
@@ -33,6 +38,10 @@ async def explain_url(client: Client, url: str, namespace: str = "") -> Chain:
     entrances += await through_gateways(reader, request, namespace)
     routed = [each for each in entrances if each.hops[-1].reason != "NoRule"]
     paths = _paths(request, ingresses)
+    is_claimed = paths or any(each.is_specific for each in entrances)
+    if not is_claimed and (backend := await _service_at(View(client), request, namespace, has_route=bool(routed))):
+        chain.hops += await service_hops(reader, backend, _FROM_A_POD)
+        return chain
     if not routed and (paths or not entrances):
         chain.hops.append(_no_rule(request, paths, is_complete=is_complete))
         return chain
@@ -46,6 +55,31 @@ async def explain_url(client: Client, url: str, namespace: str = "") -> Chain:
     return chain
 
 
+async def _service_at(view: View, request: HttpRequest, own: str, *, has_route: bool) -> Backend | None:
+    """The Service with this short name, IP address or node port."""
+    host, port = request.host, request.port
+    name, _, namespace = host.partition(".")
+    with suppress(Unreadable):
+        if host != "localhost" and "." not in namespace and await view.get(core.SERVICE, name, namespace or own):
+            return Backend(namespace or own, name, str(port))
+    is_node = host in ("localhost", "127.0.0.1") or any(
+        each["address"] == host
+        for node in await view.some(core.NODE)
+        for each in status_of(node).get("addresses") or ()
+    )
+    by_ip = None
+    for service in await view.some(core.SERVICE) or await view.some(core.SERVICE, own):
+        spec = service["spec"]
+        external = [*(spec.get("externalIPs") or ()), *load_balancer_addresses(service)]
+        for each in spec.get("ports") or ():
+            if (is_node and each.get("nodePort") == port) or (
+                host in external and each["port"] == port and not has_route
+            ):
+                return Backend(*key_of(service), str(each["port"]))
+        by_ip = Backend(*key_of(service), str(port)) if host in (spec.get("clusterIPs") or ()) else by_ip
+    return by_ip
+
+
 def _paths(request: HttpRequest, ingresses: Sequence[Object]) -> list[str]:
     """The paths that Ingresses have for the request's host."""
     rules = (rule for ingress in ingresses for rule in (ingress.get("spec") or {}).get("rules") or ())
@@ -54,6 +88,10 @@ def _paths(request: HttpRequest, ingresses: Sequence[Object]) -> list[str]:
 
 
 def _no_rule(request: HttpRequest, paths: list[str], *, is_complete: bool) -> Hop:
+    if not paths and re.fullmatch(r"[\d.]+|.*:.*", request.host):
+        return Hop(
+            "Service", "", "", "unknown", "NoRule", f"no Service or route has {request.host}, port {request.port}"
+        )
     if paths:
         message = f"no rule of {request.host} matches the path {request.path} (404)"
         fix = f"add a rule, or use one of: {', '.join(paths[:_PATHS_MAX])}"

@@ -15,18 +15,77 @@ from kajitori.api.yaml_documents import YamlError
 from kajitori.cli.interface import CommandError, WhyOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
-from kajitori.client.kubeconfig import Impersonation, KubeconfigError, read_user_kubeconfig
+from kajitori.client.kubeconfig import ClusterAccess, Impersonation, KubeconfigError, read_user_kubeconfig
+from kajitori.client.transport import Transport, TransportSettings
 from kajitori.datadir.layout import Layout
 from kajitori.kit.clock import SystemClock
+from kajitori.why.access import explain_request
+from kajitori.why.chain import Chain
 from kajitori.why.explanation import Explanation, WhyError
+from kajitori.why.facts.rbac import Request
 from kajitori.why.manifests import explain_manifests
-from kajitori.why.objects import explain
+from kajitori.why.objects import explain_object
+from kajitori.why.scan import Scan, scan
+from kajitori.why.traffic import follow_connection, follow_url
+from kajitori.why.view import View
 
 T = TypeVar("T")
 
 
 def why(options: WhyOptions, kind: str, name: str) -> Explanation:
-    return query_cluster(options, lambda client, namespace: explain(client, kind, name, namespace))
+    return _examine(options, lambda view, namespace: explain_object(view, kind, name, namespace))
+
+
+def why_scan(options: WhyOptions, *, all_namespaces: bool) -> Scan:
+    return _examine(options, lambda view, namespace: scan(view, "" if all_namespaces else namespace))
+
+
+def why_url(options: WhyOptions, url: str) -> Chain:
+    return _examine(options, lambda view, namespace: follow_url(view, url, namespace))
+
+
+def why_connection(options: WhyOptions, source: str, target: tuple[str, str], port: str, protocol: str) -> Chain:
+    return _examine(
+        options, lambda view, own: follow_connection(view, (own, source), (target[0] or own, target[1]), port, protocol)
+    )
+
+
+def why_denied(options: WhyOptions, request: Request, *, all_namespaces: bool) -> Explanation:
+    """`--as` names the user in question. The roles are read without it, because that user rarely may."""
+
+    def ask(view: View, namespace: str) -> Awaitable[Explanation]:
+        own = replace(request, user=options.user, namespace="" if all_namespaces else namespace)
+        return explain_request(view, request if request.user else own)
+
+    return _examine(replace(options, user=""), ask)
+
+
+def _examine(options: WhyOptions, question: Callable[[View, str], Awaitable[T]]) -> T:
+    async def ask(client: Client, namespace: str) -> T:
+        clock = SystemClock()
+        transport = Transport(_access(options), clock, "kajitori", TransportSettings())
+        try:
+            return await question(
+                View(client, clock, transport.upgrade if options.may_exec else None, _kubectl(options)), namespace
+            )
+        finally:
+            await transport.close()
+
+    return query_cluster(options, ask)
+
+
+def _kubectl(options: WhyOptions) -> list[str]:
+    """The command of a fix must reach the cluster that was examined."""
+    files, listed = kubeconfig_files(options), os.environ.get("KUBECONFIG", "")
+    usual = [Path(each) for each in listed.split(os.pathsep)] if listed else [Path.home() / ".kube" / "config"]
+    is_usual = files == [each for each in usual if os.access(each, os.F_OK) and each.name]
+    flags = {"kubeconfig": "" if is_usual else files[0].absolute(), "context": options.context, "as": options.user}
+    return ["kubectl", *(f"--{name}={value}" for name, value in flags.items() if value)]
+
+
+def _access(options: WhyOptions) -> ClusterAccess:
+    access = read_user_kubeconfig(kubeconfig_files(options), options.context)
+    return replace(access, impersonated=Impersonation(options.user)) if options.user else access
 
 
 def why_manifests(options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
@@ -68,9 +127,7 @@ def query_cluster(options: WhyOptions, question: Callable[[Client, str], Awaitab
             await client.close()
 
     try:
-        access = read_user_kubeconfig(kubeconfig_files(options), options.context)
-        if options.user:
-            access = replace(access, impersonated=Impersonation(options.user))
+        access = _access(options)
         client = HttpClient(access, SystemClock())
     except (KubeconfigError, ValueError) as error:
         raise CommandError(str(error)) from error

@@ -89,7 +89,13 @@ def _described(plugin: Filter, pod: PodView, row: int, nodes: NodeTable, reasons
     elif isinstance(plugin, NodeDeclaredFeatures):
         fix = "upgrade the node, or do not use the feature"
         found += [(f"does not declare the feature {name}", fix) for name in missing_features(pod, row, nodes)]
-    return found or [(f"is rejected by {plugin.name}: {reason}", _FIXES.get(plugin.name, "")) for reason in reasons]
+    return found or [(f"is rejected by {plugin.name}: {reason}", _fix(plugin.name, reason)) for reason in reasons]
+
+
+def _fix(plugin: str, reason: str) -> str:
+    if "existing pods anti-affinity" in reason:  # no change to this pod's own rules helps
+        return "remove the pod whose anti-affinity rule excludes this one, or add a node"
+    return _FIXES.get(plugin, "")
 
 
 def _resources(plugin: ResourceFilter, pod: PodView, row: int, nodes: NodeTable) -> Iterator[Obstacle]:

@@ -1,0 +1,127 @@
+"""Declares a check. Each module of `kajitori.why.checks` has one, named `find`; its docstring is its reference."""
+
+import importlib
+import inspect
+import pkgutil
+import sys
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import IntEnum
+from functools import cache
+from typing import NamedTuple
+
+from kajitori.api.meta import Object
+from kajitori.api.resource import Resource
+from kajitori.why.explanation import Category, Cause, Evidence, Ref, State
+from kajitori.why.repairs import Command, command_line
+from kajitori.why.view import View
+
+_PACKAGE = "kajitori.why.checks"
+_PARAMETER_MAX = 2000
+
+
+class Rank(IntEnum):
+    """How the findings about one object relate to each other."""
+
+    OVERRIDING = 0
+    """Other findings are shown without their fixes, which would not help."""
+    SPECIFIC = 1
+    GENERAL = 2
+    """Left out if a specific finding is about the same container, or about the whole object."""
+    FALLBACK = 3
+    """Only if nothing else was found, also in the object's children."""
+
+
+class Text(NamedTuple):
+    """One case of a check. `message` and `fix` are format strings of a finding's parameters."""
+
+    reason: str
+    message: str
+    fix: str = ""
+    category: Category | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """`root` defaults to the object, or to its workload. `reason` and `category` replace those of the case."""
+
+    case: str
+    parameters: Mapping[str, object] = field(default_factory=dict)
+    evidence: Sequence[Evidence] = ()
+    commands: Sequence[Command] = ()
+    root: Ref | None = None
+    reason: str = ""
+    category: Category | None = None
+    state: State = "broken"
+    is_symptom: bool = False
+
+
+Findings = AsyncIterator[Finding]
+Rule = Callable[[Object, View], Findings]
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    id: str
+    description: str
+    category: Category
+    kinds: Sequence[Resource]
+    cases: Mapping[str, Text]
+    rule: Rule
+    rank: Rank
+    in_scans: bool
+    in_deletion: bool
+
+    def cause(self, finding: Finding, root: Ref, view: View) -> Cause:
+        text = self.cases[finding.case]
+        parameters = {name: str(value).rstrip()[:_PARAMETER_MAX] for name, value in finding.parameters.items()}
+        return Cause(
+            finding.category or text.category or self.category,
+            finding.reason or text.reason,
+            text.message.format_map(parameters),
+            text.fix.format_map(parameters),
+            self.id,
+            finding.case,
+            parameters,
+            [each for each in finding.evidence if each.text],
+            command_line(finding.commands, view.kubectl),
+            finding.root or root,
+            finding.state,
+            finding.is_symptom,
+        )
+
+
+def check(
+    category: Category,
+    *kinds: Resource,
+    rank: Rank = Rank.SPECIFIC,
+    in_scans: bool = True,
+    in_deletion: bool = False,
+    **cases: Text,
+) -> Callable[[Rule], Check]:
+    """Without `kinds`, the check is for every kind. Without `in_scans`, it applies only when the user names an object,
+    because what it finds may be intended. Only checks with `in_deletion` apply to objects that are being deleted."""
+
+    def declare(rule: Rule) -> Check:
+        name = rule.__module__.rpartition(".")[2].replace("_", "-")
+        description = inspect.getdoc(sys.modules[rule.__module__]) or ""
+        return Check(name, description, category, kinds, cases, rule, rank, in_scans, in_deletion)
+
+    return declare
+
+
+@cache
+def all_checks() -> Sequence[Check]:
+    modules = pkgutil.iter_modules(importlib.import_module(_PACKAGE).__path__)
+    found: list[Check] = [importlib.import_module(f"{_PACKAGE}.{each.name}").find for each in modules]
+    return sorted(found, key=lambda each: (each.rank, each.id))
+
+
+@cache
+def checks_for(group: str, kind: str) -> Sequence[Check]:
+    """In the order of their ranks."""
+    return [
+        each
+        for each in all_checks()
+        if not each.kinds or any((one.group, one.kind) == (group, kind) for one in each.kinds)
+    ]

@@ -1,0 +1,1 @@
+"""One check in each module. A module is found by being here; `kajitori.why.check` describes its form."""

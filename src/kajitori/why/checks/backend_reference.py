@@ -1,0 +1,73 @@
+"""An Ingress, a route, a webhook or an APIService refers to a Service or a port that it cannot use."""
+
+from functools import partial
+
+from kajitori.api.gateway import kinds as gateway
+from kajitori.api.gateway.grants import ReferenceGrants
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, key_of, name_of, namespace_of
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.names import elsewhere, listed, similar_object
+from kajitori.why.facts.services import FRONTS, ROUTES, Backend, backends_of, intended_port, port_numbers, port_of
+from kajitori.why.kinds import is_a
+from kajitori.why.repairs import create, patch
+from kajitori.why.view import View
+
+_ABSENT = "its backend, Service {name}, does not exist in the namespace {namespace}"
+
+
+@check(
+    "network",
+    *FRONTS,
+    misspelled=Text("NoService", _ABSENT + ", but {similar} does", "refer to {similar}"),
+    absent=Text(
+        "NoService",
+        _ABSENT + " (namespaces that have it: {others})",
+        "create the Service there, or correct the reference; delete this object if it is left over",
+    ),
+    port=Text("NoPort", "Service {name} has no port {port}; its ports: {ports}", "use one of the Service's ports"),
+    grant=Text(
+        "RefNotPermitted",
+        "no ReferenceGrant in {namespace} allows it to use Service {name}",
+        "create a ReferenceGrant there",
+    ),
+)
+async def find(obj: Object, view: View) -> Findings:
+    for each in {one[:3]: one for one in backends_of(obj)}.values():
+        about = {"name": each.name, "namespace": each.namespace, "port": each.port}
+        if (service := await view.get(core.SERVICE, each.name, each.namespace)) is None:
+            root = Ref.to(core.SERVICE, each.name, each.namespace)
+            if similar := await similar_object(view, core.SERVICE, each.name, each.namespace):
+                commands = patch(obj, partial(_change, each, {"name": name_of(similar)}))
+                yield Finding("misspelled", about | {"similar": name_of(similar)}, commands=commands, root=root)
+            else:
+                others = listed(map(namespace_of, await elsewhere(view, core.SERVICE, each.name)))
+                yield Finding("absent", about | {"others": others}, root=root)
+        elif service["spec"].get("type") != "ExternalName" and port_of(service, each.port) is None:
+            number = intended_port(service, each.port)
+            fields = {"port": {"number": number} if is_a(obj, networking.INGRESS) else number}
+            yield Finding(
+                "port",
+                about | {"ports": listed(port_numbers(service))},
+                commands=patch(obj, partial(_change, each, fields)) if number else [],
+            )
+        elif is_a(obj, *ROUTES) and each.namespace != namespace_of(obj):
+            grants = ReferenceGrants(await view.all(gateway.REFERENCE_GRANT, each.namespace))
+            if not grants.allow(obj["kind"], namespace_of(obj), "Service", key_of(service)):
+                source = {"group": gateway.GROUP, "kind": obj["kind"], "namespace": namespace_of(obj)}
+                spec = {"from": [source], "to": [{"group": "", "kind": "Service", "name": each.name}]}
+                metadata = {"name": f"{each.name}-from-{namespace_of(obj)}", "namespace": each.namespace}
+                grant = {
+                    "apiVersion": gateway.REFERENCE_GRANT.api_version,
+                    "kind": "ReferenceGrant",
+                    "metadata": metadata,
+                    "spec": spec,
+                }
+                yield Finding("grant", about, commands=create(grant))
+
+
+def _change(wrong: Backend, fields: Object, obj: Object) -> None:
+    for each in backends_of(obj):
+        if each[:3] == wrong[:3]:
+            each.holder.update(fields)

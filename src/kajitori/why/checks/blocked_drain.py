@@ -1,0 +1,83 @@
+"""A cordoned node cannot be drained, or a PodDisruptionBudget would block any drain."""
+
+from kajitori.api.kinds import core, policy
+from kajitori.api.meta import Object, controller_of, key_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.pods import is_active
+from kajitori.api.selectors import from_label_selector
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.names import listed
+from kajitori.why.facts.status import status_of
+from kajitori.why.kinds import is_a
+from kajitori.why.repairs import patch
+from kajitori.why.view import View, selected
+
+_ALLOWS = "PodDisruptionBudget {budget} allows no eviction of {pods}"
+
+
+@check(
+    "node",
+    core.NODE,
+    policy.POD_DISRUPTION_BUDGET,
+    strict=Text(
+        "DisruptionBudget",
+        _ALLOWS + ", although all {expected} of its pods are healthy",
+        "add a replica, or let the budget allow one unavailable pod",
+    ),
+    unhealthy=Text(
+        "DisruptionBudget",
+        _ALLOWS + ": only {healthy} of its {expected} pods are healthy",
+        "repair the other pods, or set unhealthyPodEvictionPolicy to AlwaysAllow",
+    ),
+    overlap=Text(
+        "DisruptionBudget",
+        "pod {pods} cannot be evicted, because several budgets select it: {budget}",
+        "delete all but one of them",
+    ),
+    no_pods=Text("NoPods", "it selects no pod", "correct its selector"),
+    unmanaged=Text(
+        "UnmanagedPod", "a drain stops at pods without a controller: {pods}", "delete them, or drain with --force"
+    ),
+)
+async def find(obj: Object, view: View) -> Findings:
+    if not is_a(obj, core.NODE):
+        if view.is_scan:  # a strict budget harms nobody until a drain
+            return
+        pods = selected(await view.all(core.POD, namespace_of(obj)), from_label_selector(obj["spec"].get("selector")))
+        if not pods:
+            yield Finding("no_pods")
+        elif not status_of(obj).get("disruptionsAllowed"):
+            yield _blocking(obj, pods)
+        return
+    if not obj["spec"].get("unschedulable"):
+        return
+    pods = [
+        e
+        for e in await view.pods_on(name_of(obj))
+        if is_active(e) and (controller_of(e) or {}).get("kind") not in ("DaemonSet", "Node")
+    ]
+    blocked: dict[str, tuple[Object, list[Object]]] = {}
+    for pod in pods:
+        every = await view.all(policy.POD_DISRUPTION_BUDGET, namespace_of(pod))
+        budgets = [each for each in every if from_label_selector(each["spec"].get("selector")).matches(labels_of(pod))]
+        if len(budgets) > 1:
+            yield Finding("overlap", {"pods": key_of(pod), "budget": listed(map(name_of, budgets))})
+        elif budgets and not status_of(budgets[0]).get("disruptionsAllowed"):
+            blocked.setdefault(uid_of(budgets[0]), (budgets[0], []))[1].append(pod)
+    for budget, held in blocked.values():
+        yield _blocking(budget, held)
+    if not view.is_scan and (bare := [key_of(pod) for pod in pods if not controller_of(pod)]):
+        yield Finding("unmanaged", {"pods": listed(bare)})
+
+
+def _blocking(budget: Object, pods: list[Object]) -> Finding:
+    healthy, expected = (status_of(budget).get(name, 0) for name in ("currentHealthy", "expectedPods"))
+    about = {"budget": key_of(budget), "pods": listed(map(name_of, pods)), "healthy": healthy, "expected": expected}
+    if healthy < expected:
+        return Finding("unhealthy", about, root=Ref.of(budget))
+    return Finding("strict", about, commands=patch(budget, _allow_one), root=Ref.of(budget))
+
+
+def _allow_one(budget: Object) -> None:
+    budget["spec"].pop("minAvailable", None)
+    budget["spec"]["maxUnavailable"] = 1

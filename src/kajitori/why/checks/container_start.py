@@ -1,0 +1,82 @@
+"""The kubelet or the runtime cannot start a container, or its program cannot be executed."""
+
+import re
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object
+from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.explanation import Evidence
+from kajitori.why.facts.containers import containers
+from kajitori.why.facts.logs import log_of
+from kajitori.why.facts.status import quoted
+from kajitori.why.repairs import put
+from kajitori.why.view import View
+
+_CANNOT = "container {container} "
+_OTHERS = (
+    "CreateContainerConfigError",
+    "CreateContainerError",
+    "RunContainerError",
+    "PostStartHookError",
+    "ImageInspectError",
+)
+_FORMAT = re.compile("(?i)exec format error")
+
+
+@check(
+    "config",
+    core.POD,
+    rank=Rank.GENERAL,
+    root=Text(
+        "",
+        _CANNOT + "has runAsNonRoot, but its image's user is root or not numeric",
+        "set securityContext.runAsUser to a user ID that the image supports",
+    ),
+    architecture=Text(
+        "StartError",
+        _CANNOT
+        + "fails with an exec format error: it is built for another CPU architecture, or is a script without #!",
+        "build the image for the node's platform, or add the #! line",
+    ),
+    one_word=Text(
+        "StartError",
+        _CANNOT + "has a whole command line as the first word of its command",
+        "split it into words, or run it with sh -c",
+    ),
+    command=Text(
+        "StartError",
+        _CANNOT + "could not run its command (exit code {code}): {error}",
+        "check that the command exists in the image and is executable, and that no mount hides it",
+    ),
+    hook=Text(
+        "PostStartHookError", _CANNOT + "is killed because its postStart hook fails", "correct or remove the hook"
+    ),
+    other=Text(
+        "",
+        "container {container}: {error}",
+        "correct what the message names in the container's env, mounts or securityContext",
+    ),
+)
+async def find(pod: Object, view: View) -> Findings:
+    for each in containers(pod):
+        about, ended = {"container": each.name}, each.failure(view.now_s) or {}
+        reason, message = each.waiting.get("reason", ""), each.waiting.get("message") or ""
+        if "runAsNonRoot" in message:
+            commands = await each.edit(view, lambda spec: put(spec, "securityContext.runAsUser", 65532))
+            yield Finding("root", about, [Evidence("status", message)], commands, reason=reason)
+        elif ended and (hook := each.event(await view.warnings(pod), "FailedPostStartHook")):
+            yield Finding("hook", about, [quoted(hook)])
+        elif ended and (match := (log := await log_of(each, view)).search(_FORMAT)):
+            yield Finding("architecture", about, [log.evidence(match)])
+        elif ended.get("reason") in ("StartError", "ContainerCannotRun"):
+            error, command = ended.get("message") or "", each.spec.get("command") or [""]
+            if len(command) == 1 and " " in command[0].strip() and not each.spec.get("args"):
+                commands = await each.edit(view, lambda spec: spec.update(command=["sh", "-c", *spec["command"]]))
+                yield Finding("one_word", about, [each.exit_evidence(ended)], commands)
+            else:
+                case = "architecture" if _FORMAT.search(error) else "command"
+                yield Finding(
+                    case, about | {"code": ended.get("exitCode"), "error": error}, [each.exit_evidence(ended)]
+                )
+        elif reason in _OTHERS:
+            yield Finding("other", about | {"error": message or reason}, reason=reason)

@@ -1,0 +1,63 @@
+"""A running container holds up its pod: an init container that does not end, or a helper that outlives its Job."""
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, condition_is, controller_of
+from kajitori.api.objects.pods import is_sidecar
+from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.explanation import Evidence
+from kajitori.why.facts.containers import containers
+from kajitori.why.facts.logs import log_of
+from kajitori.why.facts.status import state_since, status_of
+from kajitori.why.view import View
+
+
+@check(
+    "workload",
+    core.POD,
+    rank=Rank.GENERAL,
+    init=Text(
+        "Initializing",
+        "init container {container} has not finished{gist}",
+        "provide what it waits for; if it is meant to keep running, give it restartPolicy: Always",
+    ),
+    sidecar=Text(
+        "SidecarRunning",
+        "container {container} keeps the Job from completing, although {finished} has finished",
+        "if it is a sidecar, move it to initContainers with restartPolicy: Always",
+    ),
+    gate=Text(
+        "ReadinessGatesNotReady",
+        "readiness gate {gate} is not true",
+        "check the controller that sets this condition",
+        "probe",
+    ),
+)
+async def find(pod: Object, view: View) -> Findings:
+    every = list(containers(pod))
+    finished = [
+        e
+        for e in every
+        if e.spec in pod["spec"]["containers"] and (e.state.get("terminated") or {}).get("exitCode") == 0
+    ]
+    for each in (each for each in every if each.is_running and not each.failure(view.now_s)):
+        if each.is_init:
+            log = await log_of(each, view)
+            command = Evidence(
+                "command", " ".join([*(each.spec.get("command") or ()), *(each.spec.get("args") or ())])[:400]
+            )
+            about = {"container": each.name, "gist": f": {log.gist}" if log.gist else ""}
+            yield Finding(
+                "init",
+                about,
+                [command, log.evidence()],
+                state=state_since(each.started_at, view.now_s),
+                is_symptom=True,
+            )
+        elif finished and not is_sidecar(each.spec) and (controller_of(pod) or {}).get("kind") == "Job":
+            state = state_since(finished[0].state["terminated"].get("finishedAt"), view.now_s)
+            yield Finding("sidecar", {"container": each.name, "finished": finished[0].name}, state=state)
+    for gate in pod["spec"].get("readinessGates") or ():
+        if condition_is(pod, "ContainersReady") and not condition_is(pod, gate["conditionType"]):
+            yield Finding(
+                "gate", {"gate": gate["conditionType"]}, state=state_since(status_of(pod).get("startTime"), view.now_s)
+            )

@@ -1,0 +1,116 @@
+"""A NetworkPolicy blocks a container from a Service that it is configured to use, or from DNS."""
+
+from contextlib import suppress
+
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.objects.pods import containers_of
+from kajitori.api.selectors import from_label_selector
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.connections import connection_hops
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.addresses import addresses_of
+from kajitori.why.facts.containers import port_number
+from kajitori.why.facts.services import intended_port, pods_of, port_of
+from kajitori.why.facts.status import is_healthy, status_of
+from kajitori.why.policies import End
+from kajitori.why.repairs import Command, create, template_of
+from kajitori.why.view import Unreadable, View
+
+
+@check(
+    "network",
+    core.POD,
+    blocked=Text(
+        "Isolated", "container {container} cannot reach {host}: {verdict}", "allow this traffic with a further policy"
+    ),
+    dns=Text(
+        "Isolated",
+        "NetworkPolicy {policy} restricts the pod's egress, and no rule allows DNS",
+        "allow egress to port 53",
+    ),
+)
+async def find(pod: Object, view: View) -> Findings:
+    addresses, ip, namespace = await addresses_of(pod, view), status_of(pod).get("podIP"), namespace_of(pod)
+    if not addresses or not ip:
+        return
+    policies = {namespace: await view.all(networking.NETWORK_POLICY, namespace)}
+    own = [
+        e
+        for e in policies[namespace]
+        if from_label_selector(e["spec"].get("podSelector") or {}).matches(labels_of(pod))
+    ]
+    isolating = [each for each in own if "Egress" in each["spec"].get("policyTypes", ())]
+    rules = [rule for each in isolating for rule in each["spec"].get("egress") or ()]
+    if isolating and not pod["spec"].get("hostNetwork") and not any(map(_may_allow_dns, rules)):
+        commands = await _allow(
+            view, pod, "egress", "dns", {"ports": [{"port": 53, "protocol": e} for e in ("UDP", "TCP")]}
+        )
+        yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, commands, Ref.of(isolating[0]))
+        return
+    for each in addresses:
+        if not each.service or not (port := port_of(each.service, each.port or intended_port(each.service, 0) or 0)):
+            continue
+        policies[each.namespace] = await view.all(networking.NETWORK_POLICY, each.namespace)
+        servers = await pods_of(each.service, view) if any(policies.values()) else []
+        for server in [one for one in servers if is_healthy(one)][:1]:
+            protocol, target = port.get("protocol", "TCP"), port.get("targetPort") or port["port"]
+            numbers = (port_number(one, target, protocol) for one in containers_of(server["spec"]))
+            if not (number := next(filter(None, numbers), 0)):
+                continue
+            egress, *ingress = connection_hops(
+                policies, await _end(pod, view), await _end(server, view), (protocol, number)
+            )
+            ports = [{"port": number, "protocol": protocol}]
+            for hop in (hop for hop in (egress, *ingress) if hop.state == "broken"):
+                if hop is egress:
+                    commands = await _allow(
+                        view, pod, "egress", each.name, {"to": [await _peer(server, view)], "ports": ports}
+                    )
+                else:
+                    name = name_of((await view.owners(pod))[-1])
+                    commands = await _allow(
+                        view, server, "ingress", name, {"from": [await _peer(pod, view)], "ports": ports}
+                    )
+                about = {"container": each.container.name, "host": each.host, "verdict": hop.message}
+                yield Finding(
+                    "blocked",
+                    about,
+                    each.evidence,
+                    commands,
+                    Ref.to(networking.NETWORK_POLICY, hop.name, hop.namespace),
+                )
+
+
+def _may_allow_dns(rule: Object) -> bool:
+    ports = [each for each in rule.get("ports") or [{"protocol": "UDP"}] if each.get("protocol") == "UDP"]
+    ranges = [(each.get("port", 53), each.get("endPort", each.get("port", 53))) for each in ports]
+    return any(isinstance(first, str) or first <= 53 <= last or first == 5353 for first, last in ranges)
+
+
+async def _end(pod: Object, view: View) -> End:
+    labels = None
+    with suppress(Unreadable):
+        labels = labels_of(await view.get(core.NAMESPACE, namespace_of(pod)) or {"metadata": {}})
+    return End(pod, status_of(pod)["podIP"], labels)
+
+
+async def _labels(pod: Object, view: View) -> Object:
+    return template_of((await view.owners(pod))[-1]).get("metadata", {}).get("labels") or {}
+
+
+async def _peer(pod: Object, view: View) -> Object:
+    namespace = {"matchLabels": {"kubernetes.io/metadata.name": namespace_of(pod)}}
+    return {"namespaceSelector": namespace, "podSelector": {"matchLabels": await _labels(pod, view)}}
+
+
+async def _allow(view: View, pod: Object, direction: str, other: str, rule: Object) -> list[Command]:
+    """None for a pod without labels, because the policy would isolate its whole namespace."""
+    labels, name = await _labels(pod, view), f"{name_of((await view.owners(pod))[-1])}-{direction}-{other}"
+    spec = {"podSelector": {"matchLabels": labels}, "policyTypes": [direction.capitalize()], direction: [rule]}
+    kind, metadata = networking.NETWORK_POLICY, {"name": name, "namespace": namespace_of(pod)}
+    return (
+        create({"apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata, "spec": spec})
+        if labels
+        else []
+    )

@@ -1,0 +1,30 @@
+"""A pod uses the name of a Service, but its dnsPolicy gives it a resolver that does not know the cluster."""
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.facts.addresses import addresses_of
+from kajitori.why.repairs import edit_pods
+from kajitori.why.view import View
+
+
+@check(
+    "network",
+    core.POD,
+    outside=Text(
+        "DNSPolicy",
+        "container {container} connects to the Service {host}, but dnsPolicy {policy} bypasses the cluster's DNS",
+        "set dnsPolicy to {right}",
+    ),
+)
+async def find(pod: Object, view: View) -> Findings:
+    own = pod["spec"].get("dnsPolicy", "ClusterFirst")
+    right = "ClusterFirstWithHostNet" if pod["spec"].get("hostNetwork") else "ClusterFirst"
+    if own in (right, "ClusterFirstWithHostNet"):
+        return
+    for each in await addresses_of(pod, view):
+        if each.service and (own != "None" or each.is_failing):
+            commands = await edit_pods(view, pod, lambda spec: spec.update(dnsPolicy=right))
+            about = {"container": each.container.name, "host": each.host, "policy": own, "right": right}
+            yield Finding("outside", about, each.evidence, commands)
+            return

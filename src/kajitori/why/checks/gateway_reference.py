@@ -1,0 +1,53 @@
+"""A route's Gateway or listener, or a Gateway's class, does not exist."""
+
+from functools import partial
+
+from kajitori.api.gateway import kinds as gateway
+from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.facts.names import elsewhere, listed
+from kajitori.why.repairs import patch, put
+from kajitori.why.view import View
+
+
+@check(
+    "network",
+    gateway.GATEWAY,
+    *gateway.ROUTES,
+    no_class=Text(
+        "NoGatewayClass", "its GatewayClass {name} does not exist", "set gatewayClassName to one of: {names}"
+    ),
+    no_gateway=Text(
+        "NoParent",
+        "its Gateway {name} does not exist in the namespace {namespace} (namespaces that have it: {names})",
+        "correct the name and the namespace in parentRefs",
+    ),
+    no_listener=Text("NoParent", "Gateway {name} has no listener {listener}", "set sectionName to one of: {names}"),
+)
+async def find(obj: Object, view: View) -> Findings:
+    name = obj["spec"].get("gatewayClassName")
+    if name and name not in (names := [name_of(each) for each in await view.all(gateway.GATEWAY_CLASS)]):
+        commands = patch(obj, lambda each: put(each, "spec.gatewayClassName", names[0])) if len(names) == 1 else []
+        yield Finding("no_class", {"name": name, "names": listed(names)}, commands=commands)
+    for index, parent in enumerate(obj["spec"].get("parentRefs") or ()):
+        if (parent.get("group", gateway.GROUP), parent.get("kind", "Gateway")) != (gateway.GROUP, "Gateway"):
+            continue
+        about = {"name": parent["name"], "namespace": parent.get("namespace") or namespace_of(obj)}
+        if (found := await view.get(gateway.GATEWAY, about["name"], about["namespace"])) is None:
+            case, key, names = (
+                "no_gateway",
+                "namespace",
+                [namespace_of(e) for e in await elsewhere(view, gateway.GATEWAY, about["name"])],
+            )
+        else:
+            case, key, names = "no_listener", "sectionName", [each["name"] for each in found["spec"]["listeners"]]
+            if parent.get("sectionName") in (None, *names):
+                continue
+        commands = patch(obj, partial(_set, index, key, names[0])) if len(names) == 1 else []
+        yield Finding(
+            case, about | {"names": listed(names), "listener": parent.get("sectionName", "")}, commands=commands
+        )
+
+
+def _set(index: int, key: str, value: str, route: Object) -> None:
+    route["spec"]["parentRefs"][index][key] = value

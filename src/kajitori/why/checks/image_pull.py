@@ -1,0 +1,147 @@
+"""A container's image cannot be pulled. The check reads the runtime's error, the pull Secrets and the node's images."""
+
+import re
+from contextlib import suppress
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, namespace_of
+from kajitori.api.objects.pods import node_name
+from kajitori.api.values.images import full_repository, parse_image
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Evidence
+from kajitori.why.facts.containers import Container, containers
+from kajitori.why.facts.names import closest, elsewhere, listed
+from kajitori.why.facts.status import quoted, status_of
+from kajitori.why.repairs import Command
+from kajitori.why.view import Unreadable, View
+
+_REASONS = ("ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "ErrImageNeverPull", "InvalidImageName")
+_ERRORS = {
+    "rate_limit": "toomanyrequests|429 Too Many",
+    "platform": "no match for platform|no matching manifest",
+    "certificate": "x509:|HTTP response to HTTPS",
+    "disk": "no space left",
+    "unauthorized": "(?i)unauthorized|access denied|authoriz|403 Forbidden|no basic auth",
+    "not_found": "not found|manifest unknown",
+    "unreachable": "dial tcp|no such host|timeout|connection refused|unreachable",
+}
+_FAILED = "container {container}: {image} cannot be pulled"
+
+
+@check(
+    "image",
+    core.POD,
+    invalid=Text(
+        "", "container {container}: {image} is not a valid image name", "correct it; repository names are lower case"
+    ),
+    policy=Text(
+        "",
+        _FAILED + "; the node has it, but the pull policy Always, the default for the tag latest, asks the registry",
+        "set imagePullPolicy to IfNotPresent, or use another tag",
+    ),
+    secret=Text(
+        "",
+        _FAILED + ", and its pull Secret {secret} does not exist in this namespace (namespaces that have it: {others})",
+        "create it with `kubectl create secret docker-registry`, or correct imagePullSecrets",
+    ),
+    secret_type=Text(
+        "",
+        _FAILED + ", and its pull Secret {secret} has the type {type}",
+        "recreate it with `kubectl create secret docker-registry`",
+    ),
+    similar=Text("", _FAILED, "the node has {similar}: use that name, or load or push the image"),
+    never=Text(
+        "",
+        "container {container}: {image} is not on the node, and its pull policy is Never",
+        "load the image with `kajitori image load`, or change imagePullPolicy",
+    ),
+    rate_limit=Text(
+        "", _FAILED + ": the registry limits the rate of pulls", "add imagePullSecrets with an account, or use a mirror"
+    ),
+    platform=Text("", _FAILED + ": it does not exist for the node's architecture", "build it for that platform"),
+    certificate=Text(
+        "",
+        _FAILED + ": the node does not trust the registry's TLS",
+        "configure the registry's CA or plain HTTP in the node's runtime",
+    ),
+    disk=Text("", _FAILED + ": the node's disk is full", "free space on the node"),
+    unauthorized=Text(
+        "",
+        _FAILED + ": the repository is private or does not exist",
+        "correct the name, or add credentials for this registry to imagePullSecrets",
+    ),
+    not_found=Text(
+        "", _FAILED + ": the registry has no such image or tag", "correct the name or tag, or push the image"
+    ),
+    unreachable=Text(
+        "",
+        _FAILED + ": the node cannot reach the registry",
+        "correct the registry's name or the node's DNS and proxy, or load the image with `kajitori image load`",
+    ),
+    other=Text(
+        "",
+        _FAILED,
+        "check the image's name and tag, that the node can reach the registry, and the pod's imagePullSecrets",
+    ),
+)
+async def find(pod: Object, view: View) -> Findings:
+    for container in containers(pod):
+        if (reason := container.waiting.get("reason", "")) in _REASONS:
+            events = await view.warnings(pod)
+            # The status of a backoff only says that there is one; the event has the error.
+            pull, secrets = (
+                container.event(events, "Failed", "Failed to pull"),
+                container.event(events, "FailedToRetrieveImagePullSecret"),
+            )
+            error = quoted(pull) if pull else Evidence("status", container.waiting.get("message") or "")
+            case, details, commands = await _cause(container, reason, error.text, view)
+            about = {"container": container.name, "image": container.spec.get("image", ""), **details}
+            yield Finding(case, about, [error, quoted(secrets)], commands, reason=reason)
+
+
+async def _cause(container: Container, reason: str, error: str, view: View) -> tuple[str, Object, list[Command]]:
+    image, pod = container.spec.get("image", ""), container.pod
+    if reason == "InvalidImageName" or (wanted := parse_image(image)) is None:
+        repository, colon, tag = image.strip().removeprefix("https://").removeprefix("http://").rpartition(":")
+        meant = f"{repository.lower()}{colon}{tag}" if colon else tag.lower()
+        return "invalid", {}, await container.edit(view, lambda e: e.update(image=meant)) if parse_image(meant) else []
+    present = {name: each for name in await _images(pod, view) if (each := parse_image(name)) and each.tag}
+    repository, tag = full_repository(wanted.repository), wanted.tag or "latest"
+    is_present = any((full_repository(each.repository), each.tag) == (repository, tag) for each in present.values())
+    if is_present and container.spec.get("imagePullPolicy") == "Always":
+        return "policy", {}, await container.edit(view, lambda each: each.update(imagePullPolicy="IfNotPresent"))
+    case = (
+        "never"
+        if reason == "ErrImageNeverPull"
+        else next((c for c, words in _ERRORS.items() if re.search(words, error)), "other")
+    )
+    for name in (each.get("name", "") for each in pod["spec"].get("imagePullSecrets") or ()):
+        with suppress(Unreadable):
+            secret = await view.get(core.SECRET, name, namespace_of(pod))
+            if secret is None and case in ("unauthorized", "rate_limit", "other"):
+                return (
+                    "secret",
+                    {"secret": name, "others": listed(map(namespace_of, await elsewhere(view, core.SECRET, name)))},
+                    [],
+                )
+            if secret and "docker" not in secret.get("type", "") and case in ("unauthorized", "other"):
+                return "secret_type", {"secret": name, "type": secret.get("type")}, []
+    base = repository.rpartition("/")[2]
+    base = (
+        closest(base, bases) or base
+        if base not in (bases := {e.repository.rpartition("/")[2] for e in present.values()})
+        else base
+    )
+    others = {name: each.tag for name, each in present.items() if each.repository.rpartition("/")[2] == base}
+    same_tag = sorted(name for name in others if others[name] == tag)
+    if is_present or not others or not (same_tag or case in ("never", "not_found", "other")):
+        return case, {}, []
+    commands = await container.edit(view, lambda each: each.update(image=same_tag[0])) if len(same_tag) == 1 else []
+    return "similar", {"similar": listed(same_tag or sorted(others))}, commands
+
+
+async def _images(pod: Object, view: View) -> list[str]:
+    with suppress(Unreadable):
+        images = status_of(await view.get(core.NODE, node_name(pod)) or {}).get("images") or ()
+        return [name for each in images for name in each.get("names") or ()]
+    return []

@@ -1,0 +1,42 @@
+"""A CronJob has not started a Job at its last scheduled time, or its schedule has no next time."""
+
+from datetime import UTC, datetime
+from zoneinfo import ZoneInfo
+
+from kajitori.api.kinds import batch
+from kajitori.api.meta import Object
+from kajitori.api.times import parse_timestamp, timestamp
+from kajitori.api.values.cron import parse_cron
+from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.facts.status import GRACE_S, status_of
+from kajitori.why.view import View
+
+
+@check(
+    "workload",
+    batch.CRON_JOB,
+    rank=Rank.GENERAL,
+    never=Text("NeverScheduled", "the schedule {schedule} matches no date", "correct the schedule"),
+    blocked=Text(
+        "JobAlreadyActive",
+        "the run at {time} was skipped, because Job {job} is still active and concurrencyPolicy is Forbid",
+        "delete that Job if it hangs, and set activeDeadlineSeconds",
+    ),
+    missed=Text(
+        "MissSchedule", "no Job was started at {time}", "raise startingDeadlineSeconds, or check the controller manager"
+    ),
+)
+async def find(cron: Object, view: View) -> Findings:
+    spec, status = cron["spec"], status_of(cron)
+    last_s = parse_timestamp(status.get("lastScheduleTime") or cron["metadata"]["creationTimestamp"])
+    zone = ZoneInfo(spec["timeZone"]) if spec.get("timeZone") else UTC
+    due = parse_cron(spec["schedule"]).next_after(datetime.fromtimestamp(last_s, zone))
+    if due is None:
+        yield Finding("never", {"schedule": spec["schedule"]})
+    elif not spec.get("suspend") and view.now_s - due.timestamp() > GRACE_S:
+        about = {"time": timestamp(due.timestamp())}
+        if status.get("active") and spec.get("concurrencyPolicy") == "Forbid":
+            yield Finding("blocked", about | {"job": status["active"][0]["name"]}, is_symptom=True)
+        else:
+            # Without a time zone, the schedule is in that of the controller manager.
+            yield Finding("missed", about, state="broken" if spec.get("timeZone") else "unknown")

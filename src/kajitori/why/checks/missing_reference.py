@@ -1,0 +1,69 @@
+"""A pod cannot start without a ConfigMap, a Secret or one of their keys. Values are never shown."""
+
+from functools import partial
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.objects.pods import node_name, phase
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.containers import containers
+from kajitori.why.facts.names import closest, elsewhere, listed, similar_object
+from kajitori.why.facts.references import Reference, references_of
+from kajitori.why.repairs import copy_to, edit_pods
+from kajitori.why.view import View
+
+
+@check(
+    "config",
+    core.POD,
+    misspelled=Text("", "{kind} {name} does not exist, but {similar} does", "refer to {similar}"),
+    elsewhere=Text(
+        "", "{kind} {name} does not exist in this namespace, but in {other}", "create it in {namespace}, or copy it"
+    ),
+    absent=Text("", "{kind} {name} does not exist", "create it in the namespace {namespace}"),
+    misspelled_key=Text("", "{kind} {name} has no key {key}, but it has {similar}", "refer to the key {similar}"),
+    absent_key=Text("", "{kind} {name} has no key {key}; its keys: {keys}", "add the key, or refer to one that exists"),
+)
+async def find(pod: Object, view: View) -> Findings:
+    reasons, namespace = {each.waiting.get("reason") for each in containers(pod)}, namespace_of(pod)
+    if not node_name(pod) or not (phase(pod) == "Pending" or "CreateContainerConfigError" in reasons):
+        return
+    for wanted in references_of(pod["spec"]):
+        resource, name = core.SECRET if wanted.kind == "Secret" else core.CONFIG_MAP, wanted.name
+        about = {"kind": wanted.kind, "name": name, "namespace": namespace}
+        reason = "FailedMount" if wanted.is_volume else "CreateContainerConfigError"
+        finding = partial(
+            Finding,
+            root=Ref.to(resource, name, namespace),
+            reason=reason,
+            category="volume" if wanted.is_volume else None,
+        )
+        if source := await view.get(resource, name, namespace):
+            keys = [*(source.get("data") or ()), *(source.get("binaryData") or ())]
+            for key in (each["key"] for each in wanted.keyed if each["key"] not in keys):
+                if meant := closest(key, keys):
+                    commands = await edit_pods(view, pod, partial(_rename_key, wanted, key, meant))
+                    yield finding("misspelled_key", about | {"key": key, "similar": meant}, commands=commands)
+                else:
+                    yield finding("absent_key", about | {"key": key, "keys": listed(keys)})
+        elif others := await elsewhere(view, resource, name):
+            # Only its owner can decide that a Secret may leave its namespace.
+            commands = copy_to(others[0], namespace) if len(others) == 1 and resource is core.CONFIG_MAP else []
+            yield finding("elsewhere", about | {"other": listed(map(namespace_of, others))}, commands=commands)
+        elif similar := await similar_object(view, resource, name, namespace):
+            commands = await edit_pods(view, pod, partial(_rename, wanted, name_of(similar)))
+            yield finding("misspelled", about | {"similar": name_of(similar)}, commands=commands)
+        else:
+            yield finding("absent", about)
+
+
+def _rename(wanted: Reference, name: str, spec: Object) -> None:
+    for each in references_of(spec):
+        if each[:2] == wanted[:2]:
+            each.source["secretName" if "secretName" in each.source else "name"] = name
+
+
+def _rename_key(wanted: Reference, old: str, new: str, spec: Object) -> None:
+    for holder in (one for each in references_of(spec) if each[:2] == wanted[:2] for one in each.keyed):
+        holder["key"] = new if holder["key"] == old else holder["key"]

@@ -1,0 +1,36 @@
+"""A node is not ready or does not exist, so the status of its pods is stale."""
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of
+from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.status import is_healthy
+from kajitori.why.kinds import is_a
+from kajitori.why.repairs import edit_pods
+from kajitori.why.view import View
+
+
+@check(
+    "node",
+    core.POD,
+    core.NODE,
+    rank=Rank.OVERRIDING,
+    in_deletion=True,
+    not_ready=Text(
+        "NodeNotReady",
+        "node {node} is not ready: {error}",
+        "start the machine and its kubelet; if it is gone for good, delete the Node",
+    ),
+    absent=Text("NodeNotFound", "node {node} does not exist", "remove nodeName from the pod, or add the node"),
+)
+async def find(obj: Object, view: View) -> Findings:
+    is_pod = is_a(obj, core.POD)
+    name = node_name(obj) if is_pod else name_of(obj)
+    if not name or (is_pod and (is_terminal(obj) or (is_healthy(obj) and not is_deleting(obj)))):
+        return
+    if (node := await view.get(core.NODE, name)) is None:
+        yield Finding("absent", {"node": name}, commands=await edit_pods(view, obj, lambda spec: spec.pop("nodeName")))
+    elif not condition_is(node, "Ready"):
+        error = (condition_of(node, "Ready") or {}).get("message") or "it has reported no status"
+        yield Finding("not_ready", {"node": name, "error": error}, root=Ref.of(node))

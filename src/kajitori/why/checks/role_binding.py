@@ -1,0 +1,87 @@
+"""A binding refers to a role or a ServiceAccount that does not exist, so it grants nothing."""
+
+from functools import partial
+
+from kajitori.api.kinds import core, rbac
+from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.names import elsewhere, listed
+from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, is_bound, role_of, visible_bindings
+from kajitori.why.kinds import is_a
+from kajitori.why.repairs import patch
+from kajitori.why.view import View
+
+
+@check(
+    "access",
+    rbac.ROLE_BINDING,
+    rbac.CLUSTER_ROLE_BINDING,
+    core.SERVICE_ACCOUNT,
+    no_role=Text(
+        "NoRole",
+        "{binding} refers to the {kind} {role}, which does not exist",
+        "create the role, or recreate the binding with another roleRef",
+    ),
+    elsewhere=Text(
+        "NoSubject",
+        "{binding} names the ServiceAccount {name} in the namespace {named}, but it is in {actual}",
+        "correct the subject's namespace",
+    ),
+    user=Text(
+        "NoSubject",
+        "{binding} names a User {name}, not the ServiceAccount of that name",
+        "change the subject's kind to ServiceAccount",
+    ),
+    absent=Text(
+        "NoSubject",
+        "{binding} names the ServiceAccount {named}/{name}, which does not exist",
+        "create it, or correct the subject",
+    ),
+)
+async def find(obj: Object, view: View) -> Findings:
+    is_account, bindings = is_a(obj, core.SERVICE_ACCOUNT), [obj]
+    if is_account and view.is_scan:
+        return
+    if is_account:
+        every = await visible_bindings(view, namespace_of(obj))
+        bindings = [e for e in every if any(one["name"] == name_of(obj) for one in e.get("subjects") or ())]
+        own = Request(f"{ACCOUNT_PREFIX}{namespace_of(obj)}:{name_of(obj)}", "", "", "")
+        names = [name_of(each) for each in bindings if is_bound(each, own)]
+        view.note(f"bindings that name it: {listed(names)}; `kajitori why can-i` explains a denied request")
+    # The bootstrap policy also has bindings for components that need not run.
+    for binding in (each for each in bindings if not name_of(each).startswith(("system:", "kubeadm:"))):
+        about, root = {"binding": str(Ref.of(binding))}, Ref.of(binding)
+        if await role_of(binding, view) is None:
+            yield Finding(
+                "no_role", about | {"kind": binding["roleRef"]["kind"], "role": binding["roleRef"]["name"]}, root=root
+            )
+        for index, subject in enumerate(binding.get("subjects") or ()):
+            name, named = subject["name"], subject.get("namespace") or namespace_of(binding)
+            about |= {"name": name, "named": named}
+            if (is_account and name != name_of(obj)) or subject["kind"] == "Group" or not named:
+                continue
+            exists = await view.get(core.SERVICE_ACCOUNT, name, named) is not None
+            if subject["kind"] == "User" and exists and is_account:
+                yield Finding("user", about, commands=patch(binding, partial(_set, index, named)), root=root)
+            elif subject["kind"] == "ServiceAccount" and not exists:
+                others = [namespace_of(each) for each in await elsewhere(view, core.SERVICE_ACCOUNT, name)]
+                others = [namespace_of(binding)] if namespace_of(binding) in others else others
+                if len(others) == 1 and not any(
+                    e["name"] == name and e.get("namespace") == others[0] for e in binding["subjects"]
+                ):
+                    # Anybody could have created an account of that name in a third namespace.
+                    commands = (
+                        patch(binding, partial(_set, index, others[0])) if others[0] == namespace_of(binding) else []
+                    )
+                    yield Finding("elsewhere", about | {"actual": others[0]}, commands=commands, root=root)
+                elif not view.is_scan:
+                    yield Finding("absent", about, root=root)
+
+
+def _set(index: int, namespace: str, binding: Object) -> None:
+    binding["subjects"][index] = {
+        "kind": "ServiceAccount",
+        "name": binding["subjects"][index]["name"],
+        "namespace": namespace,
+    }

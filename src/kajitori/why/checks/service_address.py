@@ -1,0 +1,49 @@
+"""A LoadBalancer Service has no external address, or an ExternalName leads nowhere."""
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, condition_of
+from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.facts.status import state_since
+from kajitori.why.view import View
+
+
+@check(
+    "network",
+    core.SERVICE,
+    rejected=Text("Pending", "{error}", "{advice}"),
+    no_class=Text(
+        "Pending",
+        "no controller has assigned an address",
+        "check the controller of the class {name}, or recreate the Service without loadBalancerClass",
+    ),
+    no_controller=Text(
+        "Pending",
+        "no controller has assigned an address",
+        "install a load balancer controller, or use the type NodePort",
+    ),
+    alias=Text("NoService", "it is an alias of {host}, but there is no such Service", "correct externalName"),
+)
+async def find(service: Object, view: View) -> Findings:
+    spec = service["spec"]
+    labels = (spec.get("externalName") or "").split(".")
+    if labels[2:3] == ["svc"] and await view.get(core.SERVICE, labels[0], labels[1]) is None:
+        yield Finding("alias", {"host": spec["externalName"]})
+    if spec.get("type") != "LoadBalancer" or load_balancer_addresses(service):
+        return
+    if (condition := condition_of(service, LOAD_BALANCER_CONDITION)) and condition["status"] == "False":
+        error, _, advice = condition["message"].partition("; ")
+        yield Finding(
+            "rejected",
+            {"error": error, "advice": advice},
+            reason=condition["reason"],
+            is_symptom=condition["reason"] == "NoMachine",
+        )
+    elif events := await view.warnings(service):
+        yield Finding(
+            "rejected", {"error": events[0].get("message") or "", "advice": ""}, reason=events[0].get("reason") or ""
+        )
+    elif name := spec.get("loadBalancerClass"):
+        yield Finding("no_class", {"name": name})
+    else:
+        yield Finding("no_controller", state=state_since(service["metadata"]["creationTimestamp"], view.now_s))

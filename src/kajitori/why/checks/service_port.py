@@ -1,0 +1,117 @@
+"""The pods of a Service do not listen on its targetPort. Without their sockets, the check uses their declared ports."""
+
+from collections.abc import Iterable
+from functools import partial
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, controller_of
+from kajitori.api.objects.pods import containers_of
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Ref, State
+from kajitori.why.facts.containers import port_number
+from kajitori.why.facts.names import listed
+from kajitori.why.facts.services import pods_of
+from kajitori.why.facts.sockets import sockets_of
+from kajitori.why.facts.status import is_healthy, state_since, status_of
+from kajitori.why.repairs import patch
+from kajitori.why.view import View
+
+_LEADS = "port {port} leads to port {target}"
+
+
+@check(
+    "network",
+    core.SERVICE,
+    unnamed=Text(
+        "NoPort",
+        _LEADS + ", but {workload} has no port of that name; its ports: {ports}",
+        "correct the targetPort",
+    ),
+    closed=Text(
+        "NotListening",
+        _LEADS + ", but {workload} listens on: {ports}",
+        "correct the targetPort",
+    ),
+    mixed=Text(
+        "NoPort",
+        _LEADS + ", but the selector also matches {workload}, which has the ports: {ports}",
+        "narrow the selector to the pods that serve this port",
+    ),
+    loopback=Text(
+        "NotListening",
+        _LEADS + ", on which {workload} listens only on loopback",
+        "make the application listen on 0.0.0.0",
+    ),
+    protocol=Text(
+        "NoPort",
+        _LEADS + " over {protocol}, but {workload} declares it for {other}",
+        "set the protocol of the Service's port to {other}",
+    ),
+    undeclared=Text(
+        "UndeclaredPort",
+        _LEADS + ", but {workload} declares only {ports}",
+        "correct the targetPort, unless the application also listens on {target}",
+    ),
+)
+async def find(service: Object, view: View) -> Findings:
+    pods = {(controller_of(each) or {}).get("uid"): each for each in await pods_of(service, view) if is_healthy(each)}
+    tops = {Ref.of((await view.owners(pod))[-1]): pod for pod in list(pods.values())[:5]}
+    ports = service["spec"].get("ports") or []
+    for workload, pod in tops.items():
+        declared = [port for each in containers_of(pod["spec"]) for port in each.get("ports") or ()]
+        sockets = await sockets_of(pod, view) if ports else None
+        for index, port in enumerate(ports):
+            target, protocol = port.get("targetPort", port["port"]), port.get("protocol", "TCP")
+            number = port_number({"ports": declared}, target, protocol)
+            own = {each["containerPort"] for each in declared if each.get("protocol", "TCP") == protocol}
+            other = next(
+                (e.get("protocol", "TCP") for e in declared if target in (e["containerPort"], e.get("name"))), protocol
+            )
+            is_seen = sockets is not None and protocol == "TCP"
+            actual = set(sockets.reachable) if sockets and is_seen else own
+            about = {
+                "port": port["port"],
+                "target": target,
+                "workload": workload,
+                "protocol": protocol,
+                "other": other,
+                "ports": listed(sorted(actual)),
+            }
+            evidence = [sockets.evidence] if sockets else []
+            if number in actual or (number and not declared and not is_seen):
+                continue
+            if other != protocol and number not in own:
+                yield Finding("protocol", about, evidence, patch(service, partial(_set, index, "protocol", other)))
+            elif sockets and number in sockets.local:
+                yield Finding("loopback", about, evidence, root=workload)
+            else:
+                free = actual - {
+                    port_number({"ports": declared}, each.get("targetPort", each["port"])) for each in ports
+                }
+                commands = (
+                    patch(service, partial(_set, index, "targetPort", min(free))) if len(free) == len(tops) == 1 else []
+                )
+                case = "unnamed" if number is None else "closed" if is_seen else "undeclared"
+                case = "mixed" if len(tops) > 1 and _served_by_another(pod, tops.values(), target, protocol) else case
+                state: State = "unknown" if case == "undeclared" else "broken"
+                if case == "closed" and not actual:  # without a readiness probe, a pod is ready before it listens
+                    state = state_since(status_of(pod).get("startTime"), view.now_s)
+                yield Finding(case, about, evidence, commands, state=state)
+
+
+def _served_by_another(pod: Object, pods: Iterable[Object], target: int | str, protocol: str) -> bool:
+    ports = (
+        port
+        for other in pods
+        if other is not pod
+        for each in containers_of(other["spec"])
+        for port in each.get("ports") or ()
+    )
+    return any(
+        target in (each["containerPort"], each.get("name")) and each.get("protocol", "TCP") == protocol
+        for each in ports
+    )
+
+
+def _set(index: int, key: str, value: object, service: Object) -> None:
+    service["spec"]["ports"][index][key] = value

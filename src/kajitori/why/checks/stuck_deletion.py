@@ -1,0 +1,105 @@
+"""An object is not removed, because of a finalizer, a user of its volume, or the content of its namespace."""
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Ref, State
+from kajitori.why.facts.claims import users_of
+from kajitori.why.facts.names import listed
+from kajitori.why.facts.status import GRACE_S, state_since, status_of
+from kajitori.why.kinds import is_a
+from kajitori.why.repairs import patch, put
+from kajitori.why.view import View
+
+_OWN = {
+    "kubernetes.io/pvc-protection",
+    "kubernetes.io/pv-protection",
+    "foregroundDeletion",
+    "orphan",
+    "customresourcecleanup.apiextensions.k8s.io",
+}
+_CONTENT_MAX = 5
+
+
+@check(
+    "deletion",
+    in_deletion=True,
+    finalizer=Text(
+        "Finalizers",
+        "the deletion of {object} waits for: {finalizers}",
+        "start the controller that owns these finalizers; if it is gone for good, remove them, which skips its cleanup",
+    ),
+    claim_in_use=Text(
+        "InUse",
+        "the deletion of {object} waits for the pods that use it: {pods}",
+        "delete these pods, or scale their workload down",
+    ),
+    volume_in_use=Text("InUse", "its deletion waits for its claim {claim}", "delete that claim"),
+    discovery=Text(
+        "DiscoveryFailed", "its content cannot be listed: {error}", "repair or delete the APIService of that group"
+    ),
+    stopping=Text(
+        "Terminating",
+        "its containers have not stopped yet; the grace period ends at {time}",
+        "wait; if that time is long past, check the node's kubelet",
+    ),
+    waiting=Text("Finalizers", "its deletion waits for: {finalizers}", "see `kajitori why` for its dependents"),
+)
+async def find(obj: Object, view: View) -> Findings:
+    if not is_deleting(obj):
+        return
+    found, time = [each async for each in _holds(obj, view)], obj["metadata"]["deletionTimestamp"]
+    if is_a(obj, core.NAMESPACE) and condition_is(obj, "NamespaceDeletionDiscoveryFailure"):
+        found.append(
+            Finding(
+                "discovery",
+                {"error": (condition_of(obj, "NamespaceDeletionDiscoveryFailure") or {}).get("message", "")},
+            )
+        )
+    for each in [one for one in await _content(obj, view) if is_deleting(one)][:_CONTENT_MAX]:
+        found += [finding async for finding in _holds(each, view)]
+    finalizers = listed(
+        [
+            *(obj["metadata"].get("finalizers") or ()),
+            *(obj["spec"].get("finalizers") or () if is_a(obj, core.NAMESPACE) else ()),
+        ]
+    )
+    if not found:
+        case = "stopping" if is_a(obj, core.POD) else "waiting"
+        found.append(
+            Finding(
+                case, {"time": time, "finalizers": finalizers}, state=state_since(time, view.now_s), is_symptom=True
+            )
+        )
+    for finding in found:
+        yield finding
+
+
+async def _holds(obj: Object, view: View) -> Findings:
+    ref, finalizers = Ref.of(obj), obj["metadata"].get("finalizers") or []
+    if is_a(obj, core.PERSISTENT_VOLUME_CLAIM) and (pods := await users_of(obj, view)):
+        state: State = "progressing" if all(map(is_deleting, pods)) else "broken"
+        yield Finding("claim_in_use", {"object": ref, "pods": listed(map(name_of, pods))}, root=ref, state=state)
+    if is_a(obj, core.PERSISTENT_VOLUME) and status_of(obj).get("phase") == "Bound":
+        yield Finding("volume_in_use", {"claim": "{namespace}/{name}".format_map(obj["spec"]["claimRef"])})
+    if foreign := [each for each in finalizers if each not in _OWN]:
+        state = state_since(obj["metadata"]["deletionTimestamp"], view.now_s, GRACE_S / 2)
+        remaining = [each for each in finalizers if each in _OWN]
+        commands = patch(obj, lambda each: put(each, "metadata.finalizers", remaining)) if state == "broken" else []
+        yield Finding(
+            "finalizer", {"object": ref, "finalizers": listed(foreign)}, commands=commands, root=ref, state=state
+        )
+
+
+async def _content(obj: Object, view: View) -> list[Object]:
+    """The objects that have to go first."""
+    if is_a(obj, core.NAMESPACE):
+        kinds = [
+            each for each in await view.kinds() if each.namespaced and "delete" in each.verbs and each.kind != "Event"
+        ]
+        return [each for kind in kinds for each in await view.some(kind, name_of(obj))]
+    if obj["kind"] == "CustomResourceDefinition" and (
+        kind := await view.kind(obj["spec"]["group"], obj["spec"]["names"]["kind"])
+    ):
+        return await view.all(kind)
+    return []

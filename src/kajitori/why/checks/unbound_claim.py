@@ -1,0 +1,139 @@
+"""A PersistentVolumeClaim gets no volume. The check compares it with its class and with the free volumes."""
+
+from dataclasses import replace
+
+from kajitori.api.kinds import storage
+from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, labels_of, name_of
+from kajitori.api.selectors import from_label_selector
+from kajitori.api.values import quantity
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.claims import (
+    KINDS,
+    NO_PROVISIONER,
+    SELECTED_NODE,
+    claims_of,
+    default_class,
+    pending_claims,
+    volumes_for,
+)
+from kajitori.why.facts.names import closest, listed
+from kajitori.why.facts.status import quoted, state_since, status_of
+from kajitori.why.repairs import patch, put, recreate
+from kajitori.why.view import View
+
+_UNBOUND = "PersistentVolumeClaim {claim} is not bound: "
+
+
+@check(
+    "volume",
+    *KINDS,
+    no_class=Text(
+        "StorageClassNotFound",
+        _UNBOUND + "StorageClass {name} does not exist",
+        "create the class, or recreate the claim with one of: {classes}",
+    ),
+    released=Text(
+        "ClaimPending",
+        _UNBOUND + "PersistentVolume {volume} is still reserved for a deleted claim",
+        "remove the volume's claimRef, if this claim may have its data",
+    ),
+    mismatch=Text(
+        "ClaimPending",
+        _UNBOUND + "PersistentVolume {volume} has {field} {offered}, but the claim asks for {wanted}",
+        "recreate the claim to match, or create a volume that does",
+    ),
+    no_volume=Text(
+        "ClaimPending",
+        _UNBOUND + "no volume is free for it, and none is provisioned",
+        "create a matching PersistentVolume, or recreate the claim with a storageClassName",
+    ),
+    provisioner=Text(
+        "ClaimPending",
+        _UNBOUND + "the provisioner {provisioner} has not created a volume",
+        "correct what its event reports, or check that it is running",
+    ),
+    lost=Text("ClaimLost", "PersistentVolumeClaim {claim} has lost its volume", "restore the PersistentVolume"),
+    deleting=Text(
+        "ClaimTerminating", "PersistentVolumeClaim {claim} is being deleted", "recreate the claim once it is gone"
+    ),
+)
+async def find(obj: Object, view: View) -> Findings:
+    for claim in await claims_of(obj, view):
+        if is_deleting(claim) or status_of(claim).get("phase") == "Lost":
+            yield Finding("deleting" if is_deleting(claim) else "lost", {"claim": name_of(claim)}, root=Ref.of(claim))
+    for claim in await pending_claims(obj, view):
+        if finding := await _cause(claim, view):
+            events = [quoted(each) for each in (await view.warnings(claim))[:1]]
+            yield replace(
+                finding, parameters={"claim": name_of(claim), **finding.parameters}, evidence=events, root=Ref.of(claim)
+            )
+
+
+async def _cause(claim: Object, view: View) -> Finding | None:
+    name = claim["spec"].get("storageClassName") or ""
+    found = await view.get(storage.STORAGE_CLASS, name) or {}
+    if found.get("provisioner", NO_PROVISIONER) != NO_PROVISIONER and not claim["spec"].get("volumeName"):
+        if found.get("volumeBindingMode") != "Immediate" and SELECTED_NODE not in annotations_of(claim):
+            return None
+        state = (
+            "broken" if await view.warnings(claim) else state_since(claim["metadata"]["creationTimestamp"], view.now_s)
+        )
+        return Finding("provisioner", {"provisioner": found["provisioner"]}, state=state)
+    volumes = await volumes_for(claim, view)
+    differences = [_difference(claim, volume) for volume in volumes]
+    if differences:
+        return min(filter(None, differences), key=lambda each: each.case != "released") if all(differences) else None
+    if not name or found:
+        return Finding("no_volume")
+    classes = [name_of(each) for each in await view.some(storage.STORAGE_CLASS)]
+    meant = closest(name, classes) or await default_class(view)
+    commands = (
+        recreate(claim, lambda each: put(each, "spec.storageClassName", meant))
+        if meant and not controller_of(claim)
+        else []
+    )
+    return Finding("no_class", {"name": name, "classes": listed(classes)}, commands=commands)
+
+
+def _difference(claim: Object, volume: Object) -> Finding | None:
+    own, other, about = claim["spec"], volume["spec"], {"volume": name_of(volume)}
+    size, capacity = own["resources"]["requests"]["storage"], other["capacity"]["storage"]
+    holder = (other.get("claimRef") or {}).get("name", name_of(claim))
+    is_released = status_of(volume).get("phase") == "Released"
+    selector = from_label_selector(own.get("selector") or {})
+    for key, offered, wanted, fits in (
+        ("the capacity", capacity, size, quantity.compare(capacity, size) >= 0),
+        (
+            "the access modes",
+            listed(other["accessModes"]),
+            listed(own["accessModes"]),
+            set(own["accessModes"]) <= set(other["accessModes"]),
+        ),
+        (
+            "the volumeMode",
+            other.get("volumeMode"),
+            own.get("volumeMode"),
+            other.get("volumeMode") == own.get("volumeMode"),
+        ),
+        (
+            "the class",
+            repr(other.get("storageClassName", "")),
+            repr(own.get("storageClassName", "")),
+            other.get("storageClassName", "") == own.get("storageClassName", ""),
+        ),
+        (
+            "the labels",
+            listed(f"{k}={v}" for k, v in labels_of(volume).items()),
+            selector,
+            selector.matches(labels_of(volume)),
+        ),
+        ("a claimRef to", holder, "a free volume", is_released or holder == name_of(claim)),
+    ):
+        if not fits:
+            return Finding("mismatch", about | {"field": key, "offered": offered, "wanted": wanted})
+    return (
+        Finding("released", about, commands=patch(volume, lambda each: each["spec"].pop("claimRef")))
+        if is_released
+        else None
+    )

@@ -1,0 +1,47 @@
+"""An object has no effect or no capacity left: a NetworkPolicy without pods, a full quota, or a released volume."""
+
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, namespace_of
+from kajitori.api.selectors import from_label_selector
+from kajitori.api.values import quantity
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.facts.names import listed
+from kajitori.why.facts.status import status_of
+from kajitori.why.kinds import is_a
+from kajitori.why.repairs import patch
+from kajitori.why.view import View, selected
+
+
+@check(
+    "config",
+    networking.NETWORK_POLICY,
+    core.RESOURCE_QUOTA,
+    core.PERSISTENT_VOLUME,
+    in_scans=False,
+    no_pods=Text(
+        "NoPods", "no pod has the labels {selector}, so it has no effect", "correct its podSelector", "network"
+    ),
+    exhausted=Text("ExceededQuota", "it is used up: {resources}", "raise it, or delete objects", "quota"),
+    released=Text(
+        "Released",
+        "it is still reserved for a deleted claim, so no other claim can bind it",
+        "remove its claimRef, if another claim may have its data",
+        "volume",
+    ),
+)
+async def find(obj: Object, view: View) -> Findings:
+    status = status_of(obj)
+    if is_a(obj, networking.NETWORK_POLICY):
+        selector = from_label_selector(obj["spec"].get("podSelector") or {})
+        if not selector.empty and not selected(await view.all(core.POD, namespace_of(obj)), selector):
+            yield Finding("no_pods", {"selector": selector})
+    elif status.get("phase") == "Released":
+        yield Finding("released", commands=patch(obj, lambda each: each["spec"].pop("claimRef")))
+    else:
+        used, hard = status.get("used") or {}, status.get("hard") or {}
+        if full := [
+            f"{name} {used[name]} of {most}"
+            for name, most in hard.items()
+            if quantity.milli(used.get(name, 0)) >= quantity.milli(most) > 0
+        ]:
+            yield Finding("exhausted", {"resources": listed(full)})

@@ -1,0 +1,47 @@
+"""A pod cannot be scheduled because of where its volume is, or because another pod has it."""
+
+import re
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, controller_of, is_deleting, name_of, uid_of
+from kajitori.api.objects.node_fit import matches_affinity, matches_terms
+from kajitori.api.objects.pods import node_name
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.facts.claims import claims_of, users_of
+from kajitori.why.facts.names import listed
+from kajitori.why.facts.scheduling import rejection_evidence, rejection_of
+from kajitori.why.view import View
+
+
+@check(
+    "volume",
+    core.POD,
+    pinned=Text(
+        "Unschedulable",
+        "PersistentVolume {volume} is usable only on these nodes, where the pod cannot run: {nodes}",
+        "let the pod run there, or give it a new claim",
+    ),
+    exclusive=Text(
+        "Unschedulable",
+        "PersistentVolumeClaim {claim} is ReadWriteOncePod, and {other} uses it",
+        "run one replica, or give each its own claim with a StatefulSet",
+    ),
+)
+async def find(pod: Object, view: View) -> Findings:
+    error, evidence = rejection_of(pod), [rejection_evidence(pod)]
+    for claim in await claims_of(pod, view) if error else ():
+        if "ReadWriteOncePod" in error and "ReadWriteOncePod" in claim["spec"]["accessModes"]:
+            users = [each for each in await users_of(claim, view) if node_name(each) and not is_deleting(each)]
+            # An old pod of the same Deployment is a matter of its strategy.
+            top = uid_of((await view.owners(pod))[-1])
+            for other in users[:1]:
+                if controller_of(other) == controller_of(pod) or uid_of((await view.owners(other))[-1]) != top:
+                    yield Finding("exclusive", {"claim": name_of(claim), "other": name_of(other)}, evidence)
+        elif re.search("volume node affinity|PersistentVolume's node affinity", error):
+            volume = await view.get(core.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
+            if volume and (required := (volume["spec"].get("nodeAffinity") or {}).get("required")):
+                nodes = [
+                    each for each in await view.all(core.NODE) if matches_terms(required["nodeSelectorTerms"], each)
+                ]
+                if not any(matches_affinity(pod["spec"], each) for each in nodes):
+                    yield Finding("pinned", {"volume": name_of(volume), "nodes": listed(map(name_of, nodes))}, evidence)

@@ -1,0 +1,1 @@
+"""Facts about containers, logs, Services, claims and permissions that several checks need. None is a finding."""

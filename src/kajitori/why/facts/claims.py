@@ -1,0 +1,59 @@
+"""The PersistentVolumeClaims of pods, and their classes."""
+
+from collections.abc import Hashable, Iterable
+
+from kajitori.api.kinds import core, storage
+from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
+from kajitori.api.objects.pod_references import targets_of_pod
+from kajitori.api.objects.pods import is_terminal, phase
+from kajitori.why.facts.status import status_of
+from kajitori.why.kinds import is_a
+from kajitori.why.view import View
+
+KINDS = (core.POD, core.PERSISTENT_VOLUME_CLAIM)
+NO_PROVISIONER = "kubernetes.io/no-provisioner"
+SELECTED_NODE = "volume.kubernetes.io/selected-node"
+
+
+def claim_names(pod: Object) -> list[str]:
+    volumes = pod["spec"].get("volumes") or ()
+    if not any("persistentVolumeClaim" in each or "ephemeral" in each for each in volumes):
+        return []
+    return list(dict.fromkeys(name for kind, _, name in targets_of_pod(pod) if kind == "persistentvolumeclaims"))
+
+
+async def claims_of(obj: Object, view: View) -> list[Object]:
+    """The claim itself, or the existing claims of a pod that has not started."""
+    if not is_a(obj, core.POD):
+        return [obj]
+    names = claim_names(obj) if phase(obj) == "Pending" else []
+    return [each for name in names if (each := await view.get(core.PERSISTENT_VOLUME_CLAIM, name, namespace_of(obj)))]
+
+
+async def pending_claims(obj: Object, view: View) -> list[Object]:
+    claims = await claims_of(obj, view)
+    return [each for each in claims if status_of(each).get("phase", "Pending") == "Pending" and not is_deleting(each)]
+
+
+async def users_of(claim: Object, view: View) -> list[Object]:
+    pods = (await view.index(core.POD, namespace_of(claim), _by_claim)).get(name_of(claim), [])
+    return [pod for pod in pods if not is_terminal(pod)]
+
+
+def _by_claim(pod: Object) -> Iterable[Hashable]:
+    return claim_names(pod)
+
+
+async def default_class(view: View) -> str:
+    classes = await view.some(storage.STORAGE_CLASS)
+    marked = (e for e in classes if annotations_of(e).get("storageclass.kubernetes.io/is-default-class") == "true")
+    return next(map(name_of, marked), "")
+
+
+async def volumes_for(claim: Object, view: View) -> list[Object]:
+    """The volume that a claim names, or else those of its class that no other claim is bound to."""
+    spec, volumes = claim["spec"], await view.all(core.PERSISTENT_VOLUME)
+    if spec.get("volumeName"):
+        return [each for each in volumes if name_of(each) == spec["volumeName"]]
+    free = (each for each in volumes if status_of(each).get("phase") != "Bound")
+    return [each for each in free if each["spec"].get("storageClassName", "") == spec.get("storageClassName", "")]

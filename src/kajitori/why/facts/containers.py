@@ -1,0 +1,142 @@
+"""A container with its status, its recent exit and its events."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from kajitori.api.meta import Object
+from kajitori.api.objects.pods import is_sidecar, phase
+from kajitori.api.times import parse_timestamp
+from kajitori.why.explanation import Evidence
+from kajitori.why.facts.status import status_of
+from kajitori.why.repairs import Command, Edit, edit_pods
+from kajitori.why.view import View
+
+RECENT_S = 600
+"""A container that has run this long since its last exit counts as stable, as for the kubelet's backoff."""
+_STOPPED = (0, 1, 2, 130, 137, 143)
+"""The exit codes of a process that the kubelet has stopped; npm and others exit with 1 on SIGTERM."""
+
+
+@dataclass(frozen=True, slots=True)
+class Container:
+    pod: Object
+    spec: Object
+    status: Object
+    is_init: bool
+    """Whether it has to finish before the others start; false for a sidecar."""
+
+    @property
+    def name(self) -> str:
+        return str(self.spec["name"])
+
+    @property
+    def state(self) -> Object:
+        return self.status.get("state") or {}
+
+    @property
+    def waiting(self) -> Object:
+        return self.state.get("waiting") or {}
+
+    @property
+    def is_running(self) -> bool:
+        return "running" in self.state
+
+    @property
+    def started_at(self) -> str | None:
+        return (self.state.get("running") or {}).get("startedAt")
+
+    @property
+    def restarts(self) -> int:
+        return self.status.get("restartCount") or 0
+
+    def failure(self, now_s: float) -> Object | None:
+        """The terminated state of a run that should not have ended: the current one, or a recent one."""
+        if ended := self.state.get("terminated"):
+            is_service = not self.is_init and self.pod["spec"].get("restartPolicy", "Always") == "Always"
+            is_stopped_sidecar = is_sidecar(self.spec) and phase(self.pod) == "Failed"
+            return ended if (ended.get("exitCode") or is_service) and not is_stopped_sidecar else None
+        last: Object = (self.status.get("lastState") or {}).get("terminated") or {}
+        if self.waiting.get("reason") in ("CrashLoopBackOff", "RunContainerError"):
+            return last or None
+        is_recent = last.get("finishedAt") and now_s - parse_timestamp(last["finishedAt"]) < RECENT_S
+        return last if self.is_running and is_recent else None
+
+    def is_troubled(self, now_s: float) -> bool:
+        """Whether its process has failed, or runs without becoming ready."""
+        return bool(self.failure(now_s)) or (self.is_running and not self.status.get("ready"))
+
+    def exit_evidence(self, ended: Object) -> Evidence:
+        when = f" at {ended['finishedAt']}" if ended.get("finishedAt") else ""
+        line = f"{ended.get('reason') or 'Error'}, exit code {ended.get('exitCode')}{when}; restarts: {self.restarts}"
+        return Evidence("last termination", f"{line}\n{ended.get('message') or ''}".strip())
+
+    def event(self, events: Sequence[Object], reason: str, beginning: str = "") -> Object:
+        """The first such event about this container; empty if there is none."""
+        for each in events:
+            path = each["involvedObject"].get("fieldPath") or ""
+            is_own = not path or path.endswith(f"{{{self.name}}}")
+            if is_own and each.get("reason") == reason and (each.get("message") or "").startswith(beginning):
+                return each
+        return {}
+
+    async def killing_probe(self, view: View) -> tuple[str, Object] | None:
+        """The field and the event of the probe that caused the last exit."""
+        ended = self.failure(view.now_s)
+        if not ended or ended.get("exitCode") not in _STOPPED or ended.get("reason") == "OOMKilled":
+            return None
+        for kind in ("liveness", "startup"):
+            probe = self.spec.get(f"{kind}Probe")
+            if probe and (event := self.event(await view.warnings(self.pod), "Unhealthy", kind.capitalize())):
+                # A process that exits by itself also fails a probe now and then, but before the threshold.
+                least_s = probe.get("initialDelaySeconds", 0)
+                least_s += (probe.get("failureThreshold", 3) - 1) * probe.get("periodSeconds", 10)
+                if (ran_s := run_time_s(ended)) is None or ran_s >= least_s - 1:
+                    return f"{kind}Probe", event
+        return None
+
+    async def failing_probe(self, view: View) -> tuple[str, Object] | None:
+        """Also a probe that only keeps the container from being ready. Its event may be empty."""
+        if killing := await self.killing_probe(view):
+            return killing
+        kind = "readiness" if self.status.get("started", True) else "startup"
+        if self.is_running and not self.status.get("ready") and self.spec.get(f"{kind}Probe"):
+            return f"{kind}Probe", self.event(await view.warnings(self.pod), "Unhealthy", kind.capitalize())
+        return None
+
+    async def edit(self, view: View, edit: Edit) -> list[Command]:
+        """Changes the container in the template that it comes from."""
+        return await edit_pods(view, self.pod, lambda spec: edit(container_named(spec, self.name)))
+
+
+def containers(pod: Object) -> Iterator[Container]:
+    """None for a pod that has completed."""
+    if phase(pod) == "Succeeded":
+        return
+    for field, status_field in (("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")):
+        for spec in pod["spec"].get(field) or ():
+            status: Object = next((e for e in status_of(pod).get(status_field) or () if e["name"] == spec["name"]), {})
+            yield Container(pod, spec, status, field == "initContainers" and not is_sidecar(spec))
+
+
+def container_named(pod_spec: Object, name: str) -> Object:
+    """Raises KeyError."""
+    every: list[Object] = [*(pod_spec.get("initContainers") or ()), *pod_spec["containers"]]
+    return {each["name"]: each for each in every}[name]
+
+
+def has_restarted(pod: Object, now_s: float) -> bool:
+    """Whether a container runs again after a recent exit."""
+    return any(each.restarts and each.is_running and each.failure(now_s) for each in containers(pod))
+
+
+def run_time_s(ended: Object) -> float | None:
+    times = ended.get("startedAt"), ended.get("finishedAt")
+    return parse_timestamp(times[1]) - parse_timestamp(times[0]) if times[0] and times[1] else None
+
+
+def port_number(container: Object, port: int | str, protocol: str = "TCP") -> int | None:
+    """None for a name that the container does not declare."""
+    if isinstance(port, int):
+        return port
+    named = (each for each in container.get("ports") or () if each.get("name") == port)
+    return next((each["containerPort"] for each in named if each.get("protocol", "TCP") == protocol), None)

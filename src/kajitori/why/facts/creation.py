@@ -1,0 +1,58 @@
+"""Why a controller cannot create its objects."""
+
+from kajitori.api.kinds import apps, batch, core
+from kajitori.api.meta import Object, condition_is, condition_of, name_of
+from kajitori.api.objects.pods import is_terminal
+from kajitori.why.explanation import Evidence
+from kajitori.why.facts.status import status_of, summary_of
+from kajitori.why.kinds import CHILDREN, is_a, workload_kind
+from kajitori.why.reader import last_seen
+from kajitori.why.view import View
+
+
+async def owned_by(workload: Object, view: View) -> list[Object]:
+    """The newest first."""
+    resource, selector = workload_kind(workload), workload["spec"].get("selector") or {}
+    assert resource is not None
+    labels = selector if resource is core.REPLICATION_CONTROLLER else selector.get("matchLabels")
+    owned = await view.owned(CHILDREN[resource], workload, labels)
+    return sorted(owned, key=lambda each: (each["metadata"]["creationTimestamp"], name_of(each)), reverse=True)
+
+
+async def creation_error(workload: Object, view: View) -> Evidence | None:
+    """The API server's rejection. An event counts unless a creation succeeded after it."""
+    is_deployment = is_a(workload, apps.DEPLOYMENT)
+    if (summary_of(workload)[0] and not is_a(workload, batch.CRON_JOB)) or condition_is(workload, "Failed"):
+        return None
+    if condition_is(workload, "ReplicaFailure") and not is_deployment:  # a Deployment repeats that of its ReplicaSet
+        return Evidence("condition ReplicaFailure", (condition_of(workload, "ReplicaFailure") or {}).get("message", ""))
+    progress = condition_of(workload, "Progressing") or {}
+    if progress.get("reason") == "ReplicaSetCreateError":
+        return Evidence("condition Progressing", progress.get("message", ""))
+    owned = await owned_by(workload, view)
+    newest = owned[0]["metadata"]["creationTimestamp"][:19] if owned else ""
+    for event in await view.warnings(workload):
+        if event.get("reason") not in ("FailedCreate", "ReplicaSetCreateError") or last_seen(event) < newest:
+            continue
+        # Times are in whole seconds, so within one second only the existing objects show which came first.
+        message = event.get("message") or ""
+        exists = any(f"Pod {name_of(each)} in StatefulSet" in message for each in owned)
+        if last_seen(event) > newest or not (exists or _has_all(workload, owned)):
+            return Evidence(f"event {event['reason']}", message)
+    return None
+
+
+def _has_all(workload: Object, owned: list[Object]) -> bool:
+    """Whether the controller has nothing to create."""
+    if is_a(workload, apps.DEPLOYMENT, batch.CRON_JOB):
+        return bool(owned)
+    return sum(not is_terminal(pod) for pod in owned) >= pods_wanted(workload)
+
+
+def pods_wanted(workload: Object) -> int:
+    spec, status = workload["spec"], status_of(workload)
+    if is_a(workload, batch.JOB):
+        return int(min(spec.get("parallelism", 1), spec.get("completions", 2**31) - (status.get("succeeded") or 0)))
+    return int(
+        status.get("desiredNumberScheduled") or 0 if is_a(workload, apps.DAEMON_SET) else spec.get("replicas", 1)
+    )

@@ -1,0 +1,108 @@
+"""Compares a request with the RBAC rules of its user."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from kajitori.api.errors import StatusError
+from kajitori.api.kinds import authorization, rbac
+from kajitori.api.meta import Object, namespace_of
+from kajitori.why.view import Unreadable, View
+
+DENIAL = re.compile(
+    r'(?:[\w.-]+ \\?"(?P<name>[^"\\]+)\\?" is forbidden: )?User \\?"(?P<user>[^"\\]+)\\?" '
+    r"cannot (?P<verb>\w+) resource "
+    r'\\?"(?P<resource>[\w/.-]+)\\?" in API group \\?"(?P<group>[\w.-]*)\\?"'
+    r'(?: in the namespace \\?"(?P<namespace>[\w-]+))?'
+)
+"""The API server's message, also within JSON."""
+ACCOUNT_PREFIX = "system:serviceaccount:"
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """`resource` may have a subresource. Without a namespace, the request is for the whole cluster."""
+
+    user: str
+    verb: str
+    group: str
+    resource: str
+    namespace: str = ""
+    name: str = ""
+    groups: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, denial: re.Match[str]) -> "Request":
+        found = denial.groupdict("")
+        return cls(found["user"], found["verb"], found["group"], found["resource"], found["namespace"], found["name"])
+
+    @property
+    def account(self) -> tuple[str, str] | None:
+        """The namespace and the name, if the user is a ServiceAccount."""
+        namespace, _, name = self.user.removeprefix(ACCOUNT_PREFIX).partition(":")
+        return (namespace, name) if self.user.startswith(ACCOUNT_PREFIX) and name else None
+
+    @property
+    def all_groups(self) -> tuple[str, ...]:
+        own = ("system:serviceaccounts", f"system:serviceaccounts:{self.account[0]}") if self.account else ()
+        known = "system:unauthenticated" if self.user == "system:anonymous" else "system:authenticated"
+        return (*self.groups, *own, known)
+
+    @property
+    def subject(self) -> Object:
+        if self.account:
+            return {"kind": "ServiceAccount", "namespace": self.account[0], "name": self.account[1]}
+        return {"apiGroup": rbac.ROLE.group, "kind": "User", "name": self.user}
+
+    def __str__(self) -> str:
+        resource, slash, part = self.resource.partition("/")
+        what = f"{resource}{'.' if self.group else ''}{self.group}{slash}{part} {self.name}".rstrip()
+        return f"{self.verb} {what} " + (f"in the namespace {self.namespace}" if self.namespace else "in the cluster")
+
+
+def is_bound(binding: Object, request: Request) -> bool:
+    for each in binding.get("subjects") or ():
+        account = (each.get("namespace") or namespace_of(binding), each["name"])
+        kinds = {"User": each["name"] == request.user, "Group": each["name"] in request.all_groups}
+        if kinds.get(each["kind"], account == request.account):
+            return True
+    return False
+
+
+def mismatches(rule: Object, request: Request) -> Iterator[str]:
+    """The fields of a rule that keep it from allowing the request."""
+    part = request.resource.partition("/")[2]
+    for field, wanted in (
+        ("verbs", {request.verb}),
+        ("apiGroups", {request.group}),
+        ("resources", {request.resource, f"*/{part}"}),
+    ):
+        if not {"*", *wanted} & set(rule.get(field) or ()):
+            yield field
+    if rule.get("resourceNames") and request.name not in rule["resourceNames"]:
+        yield "resourceNames"
+
+
+async def role_of(binding: Object, view: View) -> Object | None:
+    resource = rbac.ROLE if binding["roleRef"]["kind"] == "Role" else rbac.CLUSTER_ROLE
+    return await view.get(resource, binding["roleRef"]["name"], namespace_of(binding))
+
+
+async def visible_bindings(view: View, namespace: str) -> list[Object]:
+    """Those of all namespaces, or with fewer permissions those of one. Raises Unreadable."""
+    namespaced = await view.some(rbac.ROLE_BINDING) or await view.all(rbac.ROLE_BINDING, namespace)
+    return [*namespaced, *await view.some(rbac.CLUSTER_ROLE_BINDING)]
+
+
+async def review(request: Request, view: View, *, is_own: bool = False) -> Object:
+    """The status of the API server's access review. Raises Unreadable."""
+    resource, _, part = request.resource.partition("/")
+    attributes = {"verb": request.verb, "group": request.group, "resource": resource, "subresource": part}
+    spec: Object = {"resourceAttributes": attributes | {"namespace": request.namespace, "name": request.name}}
+    spec |= {} if is_own else {"user": request.user, "groups": request.all_groups}
+    kind = authorization.SELF_SUBJECT_ACCESS_REVIEW if is_own else authorization.SUBJECT_ACCESS_REVIEW
+    try:
+        body = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {}, "spec": spec}
+        return (await view.client.create(kind, body)).get("status") or {}
+    except StatusError as error:
+        raise Unreadable(f"the permission was not verified: {error.message}") from None

@@ -1,0 +1,76 @@
+"""The scheduler's messages and decisions about a pod."""
+
+from kajitori.api.errors import StatusError
+from kajitori.api.meta import Object, condition_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.why.explanation import Cause, Evidence
+from kajitori.why.reader import Reader, without_scheduler
+from kajitori.why.view import Unreadable, View
+
+_QUERIES_MAX = 20
+
+
+def is_unscheduled(pod: Object) -> bool:
+    return not node_name(pod) and not is_terminal(pod) and not pod["spec"].get("schedulingGates")
+
+
+def rejection_of(pod: Object) -> str:
+    """The scheduler's last message about a pod that it could not place."""
+    return ((condition_of(pod, "PodScheduled") or {}).get("message") or "") if is_unscheduled(pod) else ""
+
+
+def rejection_evidence(pod: Object) -> Evidence:
+    return Evidence("condition PodScheduled", rejection_of(pod).partition(" preemption:")[0])
+
+
+async def ask_scheduler(pod: Object, view: View) -> Object | None:
+    """None, with a note, if it cannot be asked."""
+
+    async def read() -> Object:
+        view.spend("decisions of the scheduler", _QUERIES_MAX)
+        try:
+            return await Reader(view.client, []).ask_scheduler(namespace_of(pod), {"pod": name_of(pod)})
+        except StatusError as error:
+            what = "no scores" if node_name(pod) else "no details from the scheduler"
+            raise Unreadable(f"{what}: {without_scheduler(error)}") from None
+
+    try:
+        return await view.once(("scheduler", uid_of(pod)), read)
+    except Unreadable as error:
+        view.note(str(error))
+        return None
+
+
+async def decision_of(pod: Object, view: View) -> Object | None:
+    """For a bound pod the record made at the time, otherwise a current one if the pod does not fit."""
+    if (response := await ask_scheduler(pod, view)) is None:
+        return None
+    if not node_name(pod):
+        now: Object | None = response["now"]
+        return now if now and now["result"] != "scheduled" else None
+    record: Object | None = response["record"]
+    if record and (record["result"], record["node"]) == ("scheduled", node_name(pod)):
+        return record
+    view.note("no scores: the pod was assigned without this scheduler process, or its record has expired")
+    return None
+
+
+def smallest_change(decision: Object) -> str:
+    """The change that would make the pod of a decision without a node fit."""
+    if nearest := next(iter(decision["nearMisses"]), None):
+        fixes = dict.fromkeys(each["fix"] for each in nearest["obstacles"] if each["fix"])
+        return f"to fit on {nearest['node']}, {'; and '.join(fixes)}" if fixes else ""
+    return "" if decision["nodes"] else "add a node"
+
+
+def decision_causes(decision: Object) -> list[Cause]:
+    """The causes in the decision about a pod on trial."""
+    if decision["result"] == "error":
+        return [Cause("scheduling", "SchedulerError", decision["message"], "see the scheduler's log")]
+    causes = [Cause("scheduling", "Unschedulable", decision["message"], smallest_change(decision))]
+    if node := decision["node"]:
+        victims = f" ({', '.join(decision['victims'])})" if decision["victims"] else ""
+        causes.append(
+            Cause("scheduling", "Preempting", f"the pod can preempt pods of lower priority on {node}{victims}")
+        )
+    return causes

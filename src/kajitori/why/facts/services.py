@@ -1,0 +1,79 @@
+"""The pods and endpoints of a Service, and the objects that refer to one."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from kajitori.api.gateway import kinds as gateway
+from kajitori.api.kinds import admissionregistration, apiregistration, core, discovery, networking
+from kajitori.api.meta import Object, is_deleting, name_of, namespace_of
+from kajitori.api.objects.pods import is_terminal
+from kajitori.why.kinds import is_a
+from kajitori.why.view import View
+
+WEBHOOKS = (
+    admissionregistration.VALIDATING_WEBHOOK_CONFIGURATION,
+    admissionregistration.MUTATING_WEBHOOK_CONFIGURATION,
+)
+ROUTES = (gateway.HTTP_ROUTE, gateway.GRPC_ROUTE)
+FRONTS = (networking.INGRESS, *ROUTES, *WEBHOOKS, apiregistration.API_SERVICE)
+"""The kinds that send requests to Services."""
+
+
+class Backend(NamedTuple):
+    """A reference to a Service. `holder` is the part of the referring object that has its name."""
+
+    namespace: str
+    name: str
+    port: int | str
+    holder: Object
+
+
+def backends_of(obj: Object) -> Iterator[Backend]:
+    spec, namespace = obj.get("spec") or {}, namespace_of(obj)
+    if is_a(obj, networking.INGRESS):
+        paths = (path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ())
+        for backend in (*(path["backend"] for path in paths), spec.get("defaultBackend") or {}):
+            # AWS's controller takes the actions of such a backend from an annotation.
+            if (each := backend.get("service")) and each["port"].get("name") != "use-annotation":
+                yield Backend(namespace, each["name"], each["port"].get("number") or each["port"]["name"], each)
+    elif is_a(obj, *ROUTES):
+        for each in (each for rule in spec.get("rules") or () for each in rule.get("backendRefs") or ()):
+            if not each.get("group") and each.get("kind", "Service") == "Service" and each.get("weight", 1):
+                yield Backend(each.get("namespace") or namespace, each["name"], each.get("port", 0), each)
+    elif is_a(obj, *WEBHOOKS, apiregistration.API_SERVICE):
+        for config in (spec, *(each["clientConfig"] for each in obj.get("webhooks") or ())):
+            if each := config.get("service"):
+                yield Backend(each["namespace"], each["name"], each.get("port", 443), each)
+
+
+def selector_of(service: Object) -> Object:
+    return {} if service["spec"].get("type") == "ExternalName" else service["spec"].get("selector") or {}
+
+
+async def pods_of(service: Object, view: View) -> list[Object]:
+    """The selected pods that have not ended."""
+    selector = selector_of(service)
+    pods = await view.labeled(core.POD, namespace_of(service), selector) if selector else []
+    return [pod for pod in pods if not is_terminal(pod) and not is_deleting(pod)]
+
+
+async def ready_endpoints(service: Object, view: View) -> list[Object]:
+    own = {"kubernetes.io/service-name": name_of(service)}
+    slices = await view.labeled(discovery.ENDPOINT_SLICE, namespace_of(service), own)
+    endpoints = (endpoint for each in slices for endpoint in each.get("endpoints") or ())
+    return [each for each in endpoints if (each.get("conditions") or {}).get("ready") is not False]
+
+
+def port_of(service: Object, port: int | str) -> Object | None:
+    return next((each for each in service["spec"].get("ports") or () if port in (each["port"], each.get("name"))), None)
+
+
+def port_numbers(service: Object) -> list[int]:
+    return list(dict.fromkeys(each["port"] for each in service["spec"].get("ports") or ()))
+
+
+def intended_port(service: Object, wrong: int | str) -> int | None:
+    """The port that a client means: the one with that target port, or the only one."""
+    ports = service["spec"].get("ports") or []
+    meant = [each for each in ports if each.get("targetPort") == wrong] or ports
+    return meant[0]["port"] if len(meant) == 1 else None

@@ -1,0 +1,74 @@
+"""The TCP ports on which a pod listens, from the kernel's tables."""
+
+import ipaddress
+import re
+from dataclasses import dataclass
+from urllib.parse import urlencode
+
+from kajitori.api.errors import Forbidden, StatusError
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.client.interface import Disconnected
+from kajitori.kit.clock import within
+from kajitori.why.exec_stream import output_of
+from kajitori.why.explanation import Evidence
+from kajitori.why.facts.containers import containers
+from kajitori.why.facts.logs import TIMEOUT_S
+from kajitori.why.view import Unreadable, View
+
+_PODS_MAX = 50
+_TABLES = ("/proc/net/tcp", "/proc/net/tcp6")
+_LISTENING = re.compile(r"^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) [0-9A-F:]+ 0A ", re.MULTILINE)
+_COMPLETE_BYTES_MAX = 60 << 10
+
+
+@dataclass(frozen=True, slots=True)
+class Sockets:
+    """`reachable` ports accept connections from outside the pod, and `local` ones only over loopback."""
+
+    reachable: frozenset[int]
+    local: frozenset[int]
+    evidence: Evidence
+
+
+def parse_sockets(tables: str, pod: str) -> Sockets | None:
+    """None unless the text is a complete table."""
+    if "local_address" not in tables or len(tables) > _COMPLETE_BYTES_MAX:
+        return None
+    found = set()
+    for digits, port in _LISTENING.findall(tables):
+        raw = bytes.fromhex(digits)
+        ip = ipaddress.ip_address(b"".join(raw[at : at + 4][::-1] for at in range(0, len(raw), 4)))
+        ip = getattr(ip, "ipv4_mapped", None) or ip
+        found.add((int(port, 16), f"[{ip}]" if ip.version == 6 else str(ip), ip.is_loopback))
+    reachable = frozenset(port for port, _, is_local in found if not is_local)
+    text = ", ".join(f"{ip}:{port}" for port, ip, _ in sorted(found)) or "none"
+    local = frozenset(port for port, _, _ in found) - reachable
+    return Sockets(reachable, local, Evidence(f"listening TCP sockets of {pod}", text))
+
+
+async def sockets_of(pod: Object, view: View) -> Sockets | None:
+    """Runs `cat` in a container. None if that is not possible, or if the sockets are those of the node."""
+    running, upgrade = [each.name for each in containers(pod) if each.is_running], view.upgrade
+    if upgrade is None or not running or pod["spec"].get("hostNetwork"):
+        return None
+
+    async def read() -> Sockets | None:
+        view.spend("listening ports of pods", _PODS_MAX)
+        query = urlencode({"container": running[0], "command": ("cat", *_TABLES), "stdout": "true"}, doseq=True)
+        path = f"{core.POD.path(namespace_of(pod), name_of(pod), 'exec')}?{query}"
+        try:
+            output = await within(view.clock, TIMEOUT_S, output_of(upgrade, path))
+        except Forbidden:
+            raise Unreadable("listening ports were not read: this needs the permission to use pods/exec") from None
+        except (Disconnected, TimeoutError) as error:
+            raise Unreadable(f"the listening ports of {name_of(pod)} were not read: {error}") from None
+        except StatusError:  # simulated nodes run no commands
+            return None
+        return parse_sockets(output.decode(errors="replace"), name_of(pod))
+
+    try:
+        return await view.once(("sockets", uid_of(pod)), read)
+    except Unreadable as error:
+        view.note(str(error))
+        return None

@@ -1,0 +1,160 @@
+"""Builds the kubectl commands that apply a fix. Nothing is run. A function returns no command if none is safe."""
+
+import copy
+import json
+import shlex
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from kajitori.api.kinds import apps, batch, core
+from kajitori.api.meta import Object, controller_of, namespace_of
+from kajitori.why.explanation import Ref
+from kajitori.why.kinds import is_a, is_custom
+from kajitori.why.view import View
+
+Edit = Callable[[Object], object]
+"""Changes a copy of a document in place. It may raise LookupError if the document lacks what it is to change."""
+_JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
+
+
+class Command(NamedTuple):
+    """A pipeline of kubectl calls, each given by its arguments. `stdin` goes to the first."""
+
+    calls: Sequence[Sequence[str]]
+    stdin: str = ""
+
+
+def command_line(commands: Sequence[Command], program: Sequence[str]) -> str:
+    """One line for a POSIX shell; none if a word could not be shown in a terminal as it is."""
+    pipelines = [
+        [*([("printf", "%s", each.stdin)] if each.stdin else []), *((*program, *call) for call in each.calls)]
+        for each in commands
+    ]
+    line = " && ".join(" | ".join(map(shlex.join, pipeline)) for pipeline in pipelines)
+    return line if line.isprintable() else ""
+
+
+def kubectl(*arguments: str, namespace: str = "") -> list[Command]:
+    return [Command([(*arguments, *(("-n", namespace) if namespace else ()))])]
+
+
+def address(obj: Object) -> tuple[str, ...]:
+    """The arguments that name an object."""
+    ref = Ref.of(obj)
+    kind = f"{ref.kind.lower()}.{ref.group}" if is_custom(ref.group) else ref.kind.lower()
+    return f"{kind}/{ref.name}", *(("-n", ref.namespace) if ref.namespace else ())
+
+
+def create(document: Object) -> list[Command]:
+    return [Command([("create", "-f", "-")], _json(document))]
+
+
+def delete(obj: Object, *options: str) -> list[Command]:
+    return kubectl("delete", *address(obj), *options)
+
+
+def patch(obj: Object, edit: Edit) -> list[Command]:
+    operations = _patch(obj, edit)
+    return kubectl("patch", *address(obj), "--type=json", "-p", _json(operations)) if operations else []
+
+
+def recreate(obj: Object, edit: Edit) -> list[Command]:
+    """For fields that are immutable."""
+
+    def for_creation(changed: Object) -> None:
+        edit(changed)
+        if is_a(obj, batch.JOB) and not obj["spec"].get("manualSelector"):
+            del changed["spec"]["selector"]
+            for holder in (changed, changed["spec"]["template"]):
+                for label in _JOB_LABELS:
+                    (holder["metadata"].get("labels") or {}).pop(label, None)
+
+    if not _patch(obj, edit):
+        return []
+    changing = ("patch", "--local", "-f", "-", "-o", "json", "--type=json", "-p", _json(_patch(obj, for_creation)))
+    return [Command([("get", *address(obj), "-o", "json"), changing, ("replace", "--force", "-f", "-")])]
+
+
+def template_of(obj: Object) -> Object:
+    """The pod template of a workload; a pod is its own."""
+    if is_a(obj, core.POD):
+        return obj
+    spec: Object = obj["spec"]["jobTemplate"]["spec"] if is_a(obj, batch.CRON_JOB) else obj["spec"]
+    return spec.get("template") or {"metadata": {}, "spec": {"containers": []}}
+
+
+async def edit_pods(view: View, obj: Object, edit: Edit) -> list[Command]:
+    """Changes the pod spec where it comes from. `obj` is a pod or a workload."""
+    owners = await view.owners(obj)
+    top = owners[-1]
+    if controller_of(top):  # an operator or a kubelet would revert the change
+        return []
+    change = recreate if is_a(top, core.POD, batch.JOB) else patch
+    commands = change(top, lambda changed: edit(template_of(changed)["spec"]))
+    is_rolling = is_a(top, apps.DEPLOYMENT, apps.DAEMON_SET) and not is_updated_on_delete(top)
+    if commands and change is patch and len(owners) > 1 and not is_rolling:
+        commands += delete(owners[-2], "--wait=false")
+    return commands
+
+
+async def restart(view: View, pod: Object) -> list[Command]:
+    top = (await view.owners(pod))[-1]
+    if is_a(top, apps.DEPLOYMENT):
+        return kubectl("rollout", "restart", *address(top))
+    return delete(pod, "--wait=false") if controller_of(pod) else []
+
+
+def is_updated_on_delete(workload: Object) -> bool:
+    return (workload["spec"].get("updateStrategy") or {}).get("type") == "OnDelete"
+
+
+def put(document: Object, path: str, value: object) -> None:
+    """Sets a field like `resources.limits`, and creates its parents."""
+    *parents, last = path.split(".")
+    for name in parents:
+        document[name] = document.get(name) or {}
+        document = document[name]
+    document[last] = value
+
+
+def copy_to(source: Object, namespace: str) -> list[Command]:
+    """Copies an object to another namespace, without showing its content."""
+    metadata = {"name": source["metadata"]["name"], "namespace": namespace}
+    operation = _json([{"op": "replace", "path": "/metadata", "value": metadata}])
+    changing = ("patch", "--local", "-f", "-", "-o", "json", "--type=json", "-p", operation)
+    calls = [("get", *address(source), "-o", "json"), changing, ("create", "-f", "-")]
+    return [Command(calls)] if namespace != namespace_of(source) else []
+
+
+def _patch(obj: Object, edit: Edit) -> list[Object]:
+    with suppress(LookupError):
+        edit(changed := copy.deepcopy(obj))
+        return list(_operations("", obj, changed))
+    return []
+
+
+def _operations(path: str, old: Any, new: Any) -> Iterator[Object]:
+    """A JSON patch (RFC 6902)."""
+    if old == new:
+        return
+    if isinstance(old, dict) and isinstance(new, dict):
+        for name in {**old, **new}:
+            below = f"{path}/{name.replace('~', '~0').replace('/', '~1')}"
+            if name not in new:
+                yield {"op": "remove", "path": below}
+            elif name not in old:
+                yield {"op": "add", "path": below, "value": new[name]}
+            else:
+                yield from _operations(below, old[name], new[name])
+    elif isinstance(old, list) and isinstance(new, list) and len(old) <= len(new):
+        for index, item in enumerate(old):
+            yield from _operations(f"{path}/{index}", item, new[index])
+        yield from ({"op": "add", "path": f"{path}/-", "value": item} for item in new[len(old) :])
+    else:
+        yield {"op": "replace", "path": path, "value": new}
+
+
+def _json(value: object) -> str:
+    """ASCII only, so that no text in it can control a terminal."""
+    return json.dumps(value, separators=(",", ":"))

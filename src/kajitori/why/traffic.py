@@ -1,0 +1,92 @@
+"""Explains traffic down to its root causes: the hops of a URL or a connection, and what the checks find in them."""
+
+from contextlib import suppress
+
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import key_of
+from kajitori.api.resource import Resource
+from kajitori.network.envoy.resources.clusters import Backend
+from kajitori.why.chain import Chain, Hop
+from kajitori.why.changes import add_changes
+from kajitori.why.connections import explain_connection
+from kajitori.why.examination import Examination
+from kajitori.why.explanation import WhyError
+from kajitori.why.facts.names import listed
+from kajitori.why.facts.services import pods_of, port_numbers
+from kajitori.why.facts.status import is_healthy
+from kajitori.why.reader import Reader
+from kajitori.why.services import service_hops
+from kajitori.why.urls import explain_url
+from kajitori.why.view import Unreadable, View
+
+_SEEN = ("NotListening", "CertificateExpired", "CertificateMismatch", "NoCertificate")
+"""The reasons of faults that the objects of a chain do not show."""
+
+
+async def follow_url(view: View, url: str, namespace: str) -> Chain:
+    """Raises WhyError, StatusError and Disconnected."""
+    return await _with_causes(await explain_url(view.client, url, namespace), view)
+
+
+async def follow_connection(
+    view: View, source: tuple[str, str], target: tuple[str, str], port: str, protocol: str
+) -> Chain:
+    """The target is a pod, or else a Service: `NAME`, `NAME.NAMESPACE.svc`, or `svc` in place of the namespace."""
+    is_service = target[0] in ("svc", "service", "services") and not await _exists(view, core.POD, *target)
+    namespace = source[0] if is_service else target[0]
+    if not is_service and await _exists(view, core.POD, namespace, target[1]):
+        return await explain_connection(view.client, source, target, port, protocol)
+    name, other, *_ = *target[1].split("."), ""
+    try:
+        service = await view.get(core.SERVICE, name, other or namespace)
+        pods = [each for each in await pods_of(service, view) if is_healthy(each)] if service else []
+    except Unreadable as error:
+        raise WhyError(f"{target[1]} is not a pod that you may get, and {error}") from None
+    if service is None:
+        raise WhyError(f"the namespace {other or namespace!r} has no pod or Service {name!r}: check the name and -n")
+    chain = Chain(f"{protocol} from {'/'.join(source)} to Service {key_of(service)}:{port}")
+    ports = (each for each in service["spec"].get("ports") or () if each.get("protocol", "TCP") == protocol)
+    entry = next((each for each in ports if port in (str(each["port"]), each.get("name"))), None)
+    if entry is None and service["spec"].get("type") != "ExternalName":
+        fix = f"use one of: {listed(port_numbers(service))}"
+        chain.hops.append(
+            Hop("Service", *key_of(service), "broken", "NoPort", f"it has no {protocol} port {port}", fix)
+        )
+    elif entry is None or not pods:
+        chain.hops += await service_hops(Reader(view.client, chain.notes), Backend(*key_of(service), port), "")
+    else:
+        number = str(entry.get("targetPort", entry["port"]))
+        direct = await explain_connection(view.client, source, key_of(pods[0]), number, protocol)
+        hop = Hop("Service", *key_of(service), "ok", "Port", f"port {port} leads to port {number} of its pods")
+        chain.hops, chain.notes = [direct.hops[0], hop, *direct.hops[1:]], direct.notes
+    return await _with_causes(chain, view)
+
+
+async def _exists(view: View, resource: Resource, namespace: str, name: str) -> bool:
+    with suppress(Unreadable):
+        return await view.get(resource, name, namespace) is not None
+    return False
+
+
+async def _with_causes(chain: Chain, view: View) -> Chain:
+    """A listening port or a certificate can confirm or overrule a hop."""
+    examination, is_https = Examination(view), chain.subject.startswith("https:")
+    for hop in list(chain.hops):
+        resource = {"Service": core.SERVICE, "Ingress": networking.INGRESS}.get(hop.kind)
+        if not resource or not await _exists(view, resource, hop.namespace, hop.name):
+            continue
+        found = await examination.explain(await view.get(resource, hop.name, hop.namespace) or {})
+        await add_changes([found], view)
+        if hop.kind == "Ingress":
+            causes = [each for each in found.causes if is_https and each.check == "ingress-certificate"]
+        else:
+            causes = [
+                each
+                for each in found.root_causes()
+                if each.check != "service-port" or hop.message.startswith(f"port {each.parameters['port']} ")
+            ]
+        for cause in causes:
+            if cause.reason in _SEEN and cause.root and all(each.state != "broken" for each in chain.hops):
+                chain.hops.append(Hop(*cause.root[1:], "broken", cause.reason, cause.message))
+        chain.causes += [each for each in causes if not chain.ok and each not in chain.causes]
+    return chain

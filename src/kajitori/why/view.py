@@ -1,0 +1,230 @@
+"""The read-only view of a cluster that all checks share. It reads with the user's permissions, and nothing twice."""
+
+from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from kajitori.api.errors import Forbidden, MethodNotAllowed, NotFound, StatusError, Unauthorized
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, controller_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.resource import Resource
+from kajitori.api.selectors import LabelSelector, from_label_set
+from kajitori.client.interface import Client
+from kajitori.kit.clock import Clock, SystemClock
+from kajitori.why.exec_stream import Upgrade
+from kajitori.why.kinds import WORKLOADS, served_kinds
+from kajitori.why.reader import last_seen
+
+T = TypeVar("T")
+_PAGE = 2000
+_SLOW_READS_S = 60.0
+"""After this time, nothing with an allowance is read any more."""
+_OWNERS_MAX = 4
+
+
+class Unreadable(Exception):
+    """A check lacks something that it needs, so its result is unknown. The message is a note for the user."""
+
+
+class View:
+    """Without `upgrade`, no command is run in a container. `kubectl` are the first words of the commands in fixes.
+
+    `notes` receives what was not checked, and `has_gaps` says that a check needed it. Both belong to the object that
+    is being examined."""
+
+    def __init__(
+        self,
+        client: Client,
+        clock: Clock | None = None,
+        upgrade: Upgrade | None = None,
+        kubectl: Sequence[str] = ("kubectl",),
+    ) -> None:
+        self.client, self.clock, self.upgrade, self.kubectl = client, clock or SystemClock(), upgrade, kubectl
+        self.now_s = self.clock.now()
+        self.is_scan = False
+        self.notes: list[str] = []
+        self.has_gaps = False
+        self._began_s = self.clock.monotonic()
+        self._results: dict[Hashable, Any] = {}
+        self._lists: dict[tuple[str, str], list[Object]] = {}
+        self._indexes: dict[Hashable, Mapping[Hashable, list[Object]]] = {}
+        self._spent: Counter[str] = Counter()
+
+    def note(self, text: str) -> None:
+        if text not in self.notes:
+            self.notes.append(text)
+
+    async def once(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
+        """Remembers the result, also if it is Unreadable."""
+        if key not in self._results:
+            try:
+                self._results[key] = await read()
+            except Unreadable as error:
+                self._results[key] = error
+        if isinstance(result := self._results[key], Unreadable):
+            raise Unreadable(str(result))
+        return result  # type: ignore[no-any-return]
+
+    def spend(self, what: str, most: int) -> None:
+        """Counts a costly read. Raises Unreadable beyond its allowance."""
+        self._spent[what] += 1
+        if self._spent[what] > most or self.clock.monotonic() - self._began_s > _SLOW_READS_S:
+            raise Unreadable(f"not all {what} were read (at most {most}, within a minute): name an object or use -n")
+
+    async def kinds(self) -> Sequence[Resource]:
+        return await self.once("kinds", lambda: served_kinds(self.client))
+
+    async def kind(self, group: str, kind: str) -> Resource | None:
+        for each in WORKLOADS:
+            if (each.group, each.kind) == (group, kind):
+                return each
+        return next((each for each in await self.kinds() if (each.group, each.kind) == (group, kind)), None)
+
+    async def get(self, resource: Resource, name: str, namespace: str = "") -> Object | None:
+        """None if it does not exist. Raises Unreadable."""
+        namespace = namespace if resource.namespaced else ""
+        if self.has_listed(resource, namespace):
+            return next(iter((await self.index(resource, namespace, _by_name)).get(name, ())), None)
+
+        async def read() -> Object | None:
+            try:
+                return await self.client.get(resource, name, namespace) if name and "/" not in name else None
+            except NotFound:
+                return None
+            except StatusError as error:
+                raise _unreadable(resource, "get", error) from None
+
+        return await self.once((resource.qualified_name, namespace, name), read)
+
+    async def all(self, resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "") -> list[Object]:
+        """Without a namespace, those of the cluster; none if the kind is not served. Raises Unreadable."""
+        namespace, name = namespace if resource.namespaced else "", resource.qualified_name
+        if labels or fields:
+            key = (name, namespace, labels, fields)
+            return await self.once(key, lambda: self._list(resource, namespace, labels, fields))
+        if (name, namespace) not in self._lists:
+            if (name, "") in self._lists:
+                return (await self.index(resource, "", _by_namespace)).get(namespace, [])
+            self._lists[name, namespace] = await self.once((name, namespace), lambda: self._list(resource, namespace))
+        return self._lists[name, namespace]
+
+    async def some(self, resource: Resource, namespace: str = "", *, fields: str = "") -> list[Object]:
+        """Like `all`, for suggestions: none without the permission."""
+        try:
+            return await self.all(resource, namespace, fields=fields)
+        except Unreadable:
+            return []
+
+    def has_listed(self, resource: Resource, namespace: str) -> bool:
+        return (resource.qualified_name, namespace) in self._lists or (resource.qualified_name, "") in self._lists
+
+    async def index(
+        self, resource: Resource, namespace: str, keys_of: Callable[[Object], Iterable[Hashable]]
+    ) -> Mapping[Hashable, list[Object]]:
+        """All objects by their keys. The index is kept for each function. Raises Unreadable."""
+        key = (resource.qualified_name, namespace, keys_of)
+        if key not in self._indexes:
+            index = defaultdict(list)
+            for each in await self.all(resource, namespace):
+                for value in keys_of(each):
+                    index[value].append(each)
+            self._indexes[key] = dict(index)
+        return self._indexes[key]
+
+    async def labeled(self, resource: Resource, namespace: str, labels: Mapping[str, str]) -> list[Object]:
+        selector = from_label_set(labels)
+        if not labels or not self.has_listed(resource, namespace):
+            return await self.all(resource, namespace, labels=str(selector))
+        index = await self.index(resource, namespace, _by_label)
+        fewest = min((index.get(pair, []) for pair in labels.items()), key=len)
+        return selected(fewest, selector)
+
+    async def owned(self, resource: Resource, owner: Object, labels: Mapping[str, str] | None = None) -> list[Object]:
+        """`labels` only narrow the request."""
+        if labels and not self.has_listed(resource, namespace_of(owner)):
+            found = await self.labeled(resource, namespace_of(owner), labels)
+            return [each for each in found if uid_of(owner) in _by_owner(each)]
+        return (await self.index(resource, namespace_of(owner), _by_owner)).get(uid_of(owner), [])
+
+    async def pods_on(self, node: str) -> list[Object]:
+        if self.has_listed(core.POD, ""):
+            return (await self.index(core.POD, "", _by_node)).get(node, [])
+        return await self.all(core.POD, fields=f"spec.nodeName={node}")
+
+    async def owners(self, obj: Object) -> list[Object]:
+        """The object and the built-in workloads that control it, as far as they are readable; the topmost last."""
+        found = [obj]
+        while (owner := controller_of(found[-1])) and len(found) < _OWNERS_MAX:
+            wanted, parent = (owner["apiVersion"], owner["kind"]), None
+            with suppress(Unreadable):
+                for resource in (each for each in WORKLOADS if (each.api_version, each.kind) == wanted):
+                    parent = await self.get(resource, owner["name"], namespace_of(obj))
+            if parent is None:
+                break
+            found.append(parent)
+        return found
+
+    async def warnings(self, obj: Object) -> list[Object]:
+        """The object's Warning events, the latest first; none, and a gap, without the permission."""
+        namespace = namespace_of(obj) or "default"
+
+        async def read() -> Mapping[str, list[Object]]:
+            found, own = defaultdict(list), "" if self.is_scan else f",involvedObject.uid={uid_of(obj)}"
+            for event in sorted(await self.all(core.EVENT, namespace, fields=f"type=Warning{own}"), key=last_seen):
+                found[event["involvedObject"].get("uid", "")].append(event)
+            return found
+
+        try:
+            by_uid = await self.once(("warnings", namespace, self.is_scan or uid_of(obj)), read)
+        except Unreadable as error:
+            self.note(str(error))
+            self.has_gaps = True
+            return []
+        return by_uid.get(uid_of(obj), [])[::-1]
+
+    async def _list(self, resource: Resource, namespace: str, labels: str = "", fields: str = "") -> list[Object]:
+        found, token = list[Object](), ""
+        try:
+            while True:
+                page = await self.client.list(
+                    resource, namespace, label_selector=labels, field_selector=fields, limit=_PAGE, continue_token=token
+                )
+                found += page.items
+                if not (token := page.continue_token):
+                    return found
+        except (NotFound, MethodNotAllowed):
+            return []
+        except StatusError as error:
+            raise _unreadable(resource, "list", error) from None
+
+
+def selected(objects: Iterable[Object], selector: LabelSelector) -> list[Object]:
+    return [each for each in objects if selector.matches(labels_of(each))]
+
+
+def _unreadable(resource: Resource, verb: str, error: StatusError) -> Exception:
+    if isinstance(error, Unauthorized):
+        return error
+    why = f"this needs the permission to {verb} {resource.plural}" if isinstance(error, Forbidden) else error.message
+    return Unreadable(f"{resource.plural} were not checked: {why}")
+
+
+def _by_name(obj: Object) -> Iterable[Hashable]:
+    return (name_of(obj),)
+
+
+def _by_namespace(obj: Object) -> Iterable[Hashable]:
+    return (namespace_of(obj),)
+
+
+def _by_label(obj: Object) -> Iterable[Hashable]:
+    return labels_of(obj).items()
+
+
+def _by_owner(obj: Object) -> list[str]:
+    return [each["uid"] for each in obj["metadata"].get("ownerReferences") or ()]
+
+
+def _by_node(pod: Object) -> Iterable[Hashable]:
+    return (pod["spec"].get("nodeName"),)
