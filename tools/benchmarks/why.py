@@ -1,0 +1,55 @@
+"""The time of `kajitori why -A`, from the command's start to its exit, in a cluster where every tenth pod is broken."""
+
+import argparse
+import json
+import statistics
+import subprocess
+import sys
+import time
+
+from tools.harness.measured_cluster import Measurement, running
+from tools.harness.ports import free_port
+
+PODS_PER_DEPLOYMENT, PODS_PER_NODE, BROKEN_EVERY = 100, 100, 10
+RUNS = 5
+
+
+def _deployment(number: int) -> str:
+    sources = [{"secretRef": {"name": "database"}}] if number % BROKEN_EVERY == 0 else []
+    labels, containers = {"app": f"app-{number}"}, [{"name": "app", "image": "app:1", "envFrom": sources}]
+    template = {"metadata": {"labels": labels}, "spec": {"containers": containers}}
+    spec = {"replicas": PODS_PER_DEPLOYMENT, "selector": {"matchLabels": labels}, "template": template}
+    service = {"selector": labels, "ports": [{"port": 80}]}
+    objects = (("apps/v1", "Deployment", spec), ("v1", "Service", service))
+    return "\n".join(
+        json.dumps({"apiVersion": version, "kind": kind, "metadata": {"name": labels["app"]}, "spec": own})
+        for version, kind, own in objects
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--pods", type=int, default=10_000, help=f"a multiple of {PODS_PER_DEPLOYMENT}")
+    pods = parser.parse_args().pods
+    if pods <= 0 or pods % PODS_PER_DEPLOYMENT:
+        parser.error(f"--pods must be a positive multiple of {PODS_PER_DEPLOYMENT}")
+    numbers = range(pods // PODS_PER_DEPLOYMENT)
+    broken = len(numbers[::BROKEN_EVERY]) * PODS_PER_DEPLOYMENT
+    flags = ("--nodes=0", f"--simulated-nodes={1 + pods // PODS_PER_NODE}", "--store=memory", f"--port={free_port()}")
+    with running(flags) as (cluster, _):
+        print(f"creating {pods:,} pods, of which {broken:,} lack one Secret", flush=True)
+        cluster.kubectl("create", "-f", "-", stdin="\n".join(map(_deployment, numbers)))
+        ready = ("get", "deployments", "-o", "jsonpath={.items[*].status.readyReplicas}")
+        while sum(map(int, cluster.kubectl(*ready).split())) < pods - broken:
+            time.sleep(2)
+        command = (sys.executable, "-m", "kajitori", "why", "-A", "-o", "json", f"--data-dir={cluster.data_dir}")
+        times_s: list[float] = []
+        for _run in range(10 * RUNS):
+            began_s = time.monotonic()
+            found = json.loads(subprocess.run(command, capture_output=True, check=False).stdout)["findings"]
+            if [(each["root"]["name"], each["pods"]) for each in found] == [("database", broken)]:
+                times_s.append(time.monotonic() - began_s)
+            if len(times_s) == RUNS:
+                print(Measurement("scan, median", statistics.median(times_s), "s", 5).row())
+                return
+        sys.exit(f"the scan did not report the one missing Secret: {found}")
