@@ -12,3 +12,7 @@ gc.set_threshold(YOUNG_MAX)
 
 def pytest_collection_finish() -> None:
     gc.freeze()
+
+
+# It needs real containers; tests/e2e/test_rootless.py runs it as an ordinary user.
+collect_ignore = ["examples/operator-image"]

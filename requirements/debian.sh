@@ -5,7 +5,7 @@
 # containerd and runc, and conflicts with Debian's packages of them.
 NODE_PACKAGES="python3-venv containerd:containerd runc:runc containernetworking-plugins nftables:nft iptables:iptables
     iproute2:ip conntrack:conntrack procps:sysctl kmod:modprobe mmdebstrap:mmdebstrap debian-archive-keyring curl:curl
-    openssl:openssl e2fsprogs:resize2fs"
+    openssl:openssl e2fsprogs:resize2fs rootlesskit:rootlesskit slirp4netns:slirp4netns uidmap:newuidmap"
 TEST_PACKAGES="etcd-server:etcd buildah:buildah docker-registry:docker-registry zstd:zstd
     chromium:chromium nodejs:node npm:npm"
 VM_PACKAGES="python3-venv qemu-system-x86:qemu-system-x86_64 qemu-utils:qemu-img e2fsprogs:mke2fs openssh-client:ssh
@@ -49,7 +49,7 @@ system_packages() {
     command -v dpkg-query >/dev/null || { say "not a Debian or Ubuntu system: kajitori doctor lists what to install"; return 0; }
     missing=$(missing_packages "$@")
     [ -n "$missing" ] || return 0
-    [ "$(id -u)" = 0 ] || { say "not root, so these packages stay missing and real nodes cannot run: $missing"; return 0; }
+    [ "$(id -u)" = 0 ] || { say "not root, so real nodes cannot run until you install these packages: sudo apt-get install ${missing% }"; return 0; }
     say "installing Debian packages: $missing"
     apt-get update -q >&2 || die "apt-get update failed: check /etc/apt/sources.list and the network"
     links_before=$(boot_links)

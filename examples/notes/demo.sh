@@ -32,7 +32,8 @@ say "waiting until every pod is Ready"
 kubectl -n notes rollout status deployment/web --timeout 300s >&2
 kubectl -n notes get pods,services,ingress -o wide >&2
 
-port=${HTTP_PORT:-80}
+# A named or rootless cluster has chosen a free port.
+port=${HTTP_PORT:-$(kajitori status -o json | sed -n 's/.*"http_port": *\([0-9]*\).*/\1/p')}
 [ "$port" = 80 ] && url=http://notes.localhost/ || url=http://notes.localhost:$port/
 curl --silent --show-error --fail --retry 20 --retry-delay 1 --retry-all-errors --max-time 10 \
     --resolve "notes.localhost:$port:127.0.0.1" "$url" >/dev/null

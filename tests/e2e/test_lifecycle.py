@@ -56,7 +56,7 @@ def test_the_control_plane_alone_needs_no_root(tmp_path: Path) -> None:
     nobody = ("unshare", "--user", "kajitori")
     with_nodes = cluster.run(*nobody, "up", check=False)
     assert with_nodes.returncode == 1
-    assert "real nodes need root" in with_nodes.stderr
+    assert "subordinate ids" in with_nodes.stderr
     assert "--nodes 0" in with_nodes.stderr
     cluster.run(*nobody, "up", "--nodes=0", "--store=memory", f"--port={port}", "--detach", "--wait")
     try:

@@ -74,14 +74,14 @@ def test_missing_python_packages_name_the_extra(monkeypatch: pytest.MonkeyPatch)
 def test_each_diagnosis_has_one_line_and_a_fix(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(doctor.os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(doctor.os, "geteuid", lambda: 54_322)
     assert kajitori("doctor", "--data-dir", tmp_path) == 1
     output = capsys.readouterr().out
-    assert "no   user" in output
-    assert "-> run as root" in output
+    assert "no   subordinate ids" in output
+    assert "-> sudo usermod --add-subuids" in output
     assert kajitori("doctor", "--data-dir", tmp_path, "-o", "json") == 1
     found = json.loads(capsys.readouterr().out)
-    assert (found["healthy"], found["checks"][0]["name"], found["checks"][0]["fatal"]) == (False, "user", True)
+    assert (found["healthy"], found["checks"][0]["name"], found["checks"][0]["fatal"]) == (False, "user", False)
 
 
 def test_old_kernel_is_a_warning_only() -> None:

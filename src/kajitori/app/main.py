@@ -29,20 +29,36 @@ if TYPE_CHECKING:
     from kajitori.why.scan import Scan
 
 
+def _enter_sandbox(data_dir: Path, *, start: bool = False, stops: bool = False, writes: Path | None = None) -> None:
+    """If the cluster is in a sandbox, run this command there and exit."""
+    from kajitori.datadir.layout import Layout
+
+    if os.path.isdir(Layout(data_dir).sandbox.root):  # noqa: PTH112 - `Path` raises for another user's directory
+        from kajitori.app.commands.sandboxed import enter
+
+        enter(data_dir, start=start, stops=stops, writes=writes)
+
+
 class Kajitori:
     """The `Application` that carries out the commands."""
 
     def up(self, options: UpOptions) -> None:
+        if sys.platform == "linux":
+            from kajitori.app.commands.sandboxed import enter_for_up
+
+            enter_for_up(options)
         from kajitori.app.commands.up import up
 
         up(options, in_place=True)
 
     def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> reports.Stopped:
+        _enter_sandbox(data_dir, start=True, stops=True)
         from kajitori.app.commands.down import down
 
         return down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
 
     def restart(self, data_dir: Path, given: Mapping[str, Any]) -> None:
+        _enter_sandbox(data_dir)
         from kajitori.app.commands.restart import restart
 
         restart(data_dir, given)
@@ -52,15 +68,21 @@ class Kajitori:
 
         run_component(name, options)
 
+    def list_clusters(self) -> list[reports.ClusterSummary]:
+        from kajitori.app.commands.cluster_list import list_clusters
+
+        return list_clusters()
+
     def status(self, data_dir: Path) -> reports.ClusterStatus:
+        _enter_sandbox(data_dir)
         from kajitori.app.commands.status import cluster_status
 
         return cluster_status(data_dir)
 
     def doctor(self, data_dir: Path) -> list[reports.Finding]:
-        from kajitori.host.doctor import node_findings
+        from kajitori.app.commands.doctor import findings
 
-        return node_findings(data_dir)
+        return findings(data_dir)
 
     def log_names(self, data_dir: Path) -> list[str]:
         from kajitori.app.commands.logs import log_names
@@ -73,6 +95,7 @@ class Kajitori:
         return logs(data_dir, component, tail=tail, follow=follow)
 
     def log_bundle(self, data_dir: Path, archive: Path) -> None:
+        _enter_sandbox(data_dir, writes=archive)
         from kajitori.app.commands.log_bundle import write_bundle
 
         write_bundle(data_dir, archive)
@@ -103,41 +126,53 @@ class Kajitori:
         return list_nodes(data_dir)
 
     def node_add(self, data_dir: Path) -> None:
+        _enter_sandbox(data_dir)
         from kajitori.app.commands.nodes import add_node
 
         add_node(data_dir)
 
     def node_remove(self, data_dir: Path, name: str, *, force: bool) -> None:
+        _enter_sandbox(data_dir)
         from kajitori.app.commands.nodes import remove_node
 
         remove_node(data_dir, name, force=force)
 
     def backup(self, data_dir: Path, archive: Path, *, volumes: bool) -> int:
+        _enter_sandbox(data_dir, start=True, writes=archive)
         from kajitori.backup.save import back_up
 
         return back_up(data_dir, archive, volumes=volumes)
 
-    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> str:
+    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool, name: str = "") -> str:
+        if sys.platform == "linux":
+            from kajitori.app.commands.sandboxed import enter_new
+            from kajitori.backup.archive import has_volumes
+
+            enter_new(data_dir, name, lambda: has_volumes(archive))
         from kajitori.backup.restore import restore
 
         return restore(data_dir, archive, force=force, yes=yes)
 
     def store_rejoin(self, data_dir: Path, address: str) -> None:
+        _enter_sandbox(data_dir, start=True)
         from kajitori.app.commands.store_repair import rejoin
 
         rejoin(data_dir, address)
 
     def store_force_new_cluster(self, data_dir: Path) -> int:
+        _enter_sandbox(data_dir, start=True)
         from kajitori.app.commands.store_repair import force_new_cluster
 
         return force_new_cluster(data_dir)
 
     def certificates(self, data_dir: Path) -> list[reports.CertificateStatus]:
+        _enter_sandbox(data_dir)
         from kajitori.app.commands.certificates import list_certificates
 
         return list_certificates(data_dir)
 
     def rotate_ca(self, data_dir: Path, without: Sequence[str]) -> None:
+        _enter_sandbox(data_dir)
         from kajitori.certificates.ca_rotation import rotate_ca
 
         rotate_ca(data_dir, without)
@@ -194,6 +229,13 @@ class Kajitori:
         from kajitori.app.test_cluster.command import run_with_cluster
 
         return run_with_cluster(command, nodes, apiserver)
+
+    def test_with_containers(
+        self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str], images: Sequence[str]
+    ) -> int:
+        from kajitori.app.test_cluster.containers import run_with_containers
+
+        return run_with_containers(command, nodes, apiserver, images)
 
     def envtest(self) -> Path:
         from kajitori.app.test_cluster.envtest import write_programs

@@ -7,7 +7,7 @@ import shutil
 import tarfile
 import zlib
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path, PurePosixPath
 
 from kajitori.cli.interface import CommandError
@@ -20,6 +20,12 @@ _CHUNK_BYTES = 1 << 20
 def verify_archive(archive: Path) -> None:
     with _checked_stream(archive):
         pass
+
+
+def has_volumes(archive: Path) -> bool:
+    with suppress(tarfile.TarError, OSError, EOFError, zlib.error), tarfile.open(archive, "r|gz") as file:
+        return any(member.name == VOLUMES_MEMBER for member in file)
+    return False  # `unpack` reports the fault
 
 
 def unpack(layout: Layout, archive: Path) -> None:

@@ -42,6 +42,8 @@ class UpOptions:
     """Whether systemd starts the cluster at boot; None leaves that unchanged."""
     secure_defaults: bool | None = None
     """Whether the cluster gets the secure defaults; None: only if it is new."""
+    name: str = ""
+    """The value of --name, for which `data_dir` stands."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -161,6 +163,8 @@ class Application(Protocol):
 
     def run_component(self, name: str, options: ComponentOptions) -> None: ...
 
+    def list_clusters(self) -> list[reports.ClusterSummary]: ...
+
     def status(self, data_dir: Path) -> reports.ClusterStatus: ...
 
     def doctor(self, data_dir: Path) -> list[reports.Finding]: ...
@@ -191,7 +195,7 @@ class Application(Protocol):
     def backup(self, data_dir: Path, archive: Path, *, volumes: bool) -> int:
         """Returns the archive's size in bytes."""
 
-    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> str:
+    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool, name: str = "") -> str:
         """Returns the steps to take on the other servers; empty without any."""
 
     def store_rejoin(self, data_dir: Path, address: str) -> None: ...
@@ -228,6 +232,10 @@ class Application(Protocol):
 
     def test(self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = ()) -> int:
         """Returns the command's exit code."""
+
+    def test_with_containers(
+        self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str], images: Sequence[str]
+    ) -> int: ...
 
     def envtest(self) -> Path: ...
 

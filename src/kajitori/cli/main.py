@@ -19,6 +19,7 @@ SECTIONS = {
         "up": "lifecycle",
         "down": "lifecycle",
         "restart": "lifecycle",
+        "list": "clusters",
     },
     "Using a cluster": {
         "kubectl": "kubectl",

@@ -8,6 +8,7 @@ import click
 from kajitori.cli.options.apiserver import APISERVER
 from kajitori.cli.options.controllers import CONTROLLERS_OF_CLUSTER
 from kajitori.cli.options.proxy import PROXY
+from kajitori.cli.options.shared import NAME_HELP
 from kajitori.cli.options.table import OptionTable
 
 SHARED: Mapping[str, OptionTable] = {table.title: table for table in (APISERVER, CONTROLLERS_OF_CLUSTER, PROXY)}
@@ -15,7 +16,7 @@ SHARED: Mapping[str, OptionTable] = {table.title: table for table in (APISERVER,
 
 _DEFAULT = re.compile(r"\s*\[default: (.*)\]$", re.DOTALL)
 _EVERYWHERE = "--data-dir"
-"""This option is described once, not for each command."""
+"""This option and the --name of a cluster are described once, not for each command."""
 _METAVARS = {"integer": "N", "integer range": "N", "float range": "N", "boolean": "BOOL", "text": "TEXT"}
 
 
@@ -63,7 +64,7 @@ def _is_argument(parameter: click.Parameter) -> bool:
 
 def _visible(command: click.Command) -> list[click.Option]:
     options = [each for each in command.params if isinstance(each, click.Option) and not each.hidden]
-    return [option for option in options if _EVERYWHERE not in option.opts]
+    return [option for option in options if _EVERYWHERE not in option.opts and option.help != NAME_HELP]
 
 
 def _is_of(option: click.Option, table: OptionTable) -> bool:

@@ -30,6 +30,9 @@ class ClusterStatus:
     """The members of the embedded etcd, each "ok" or with its fault."""
     clocks: dict[str, str] = field(default_factory=dict)
     """The servers whose clocks differ from this machine's, each with the difference."""
+    http_port: int = 0
+    https_port: int = 0
+    """The ports of the Ingress."""
 
     @property
     def healthy(self) -> bool:
@@ -40,6 +43,27 @@ class ClusterStatus:
             and all(component.running for component in self.parts)
             and all(state == "Ready" for state in self.nodes.values())
         )
+
+
+@dataclass(frozen=True, slots=True)
+class ForwardedPort:
+    """A port on 127.0.0.1, and what it leads to."""
+
+    name: str
+    protocol: str
+    host_port: int
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterSummary:
+    """`status` is running, stopped or unreadable. `nodes` counts the real nodes on this machine."""
+
+    name: str
+    data_dir: str
+    status: str
+    nodes: int = 0
+    server: str = ""
+    ports: list[ForwardedPort] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)

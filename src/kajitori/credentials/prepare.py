@@ -14,6 +14,7 @@ from kajitori.datadir.cluster_network import cluster_network
 from kajitori.datadir.failure import about_file
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import MASTERS, SWITCH_PORT, ClusterRecord
+from kajitori.datadir.sandbox import HOST_ADDRESS, this_sandbox
 from kajitori.etcd.certificates import ensure_certificates
 from kajitori.kit.addresses import with_port
 
@@ -79,6 +80,7 @@ def alternative_names(record: ClusterRecord) -> tuple[str, ...]:
         *(record.node_addresses(record.node_names[0])[1:] if record.nodes else ()),
         socket.gethostname(),
         *(outside_addresses() if record.nodes else ()),
+        *((HOST_ADDRESS,) if this_sandbox() else ()),
     )
     return tuple(dict.fromkeys((*SERVICE_NAMES, *own, *record.tls_san)))
 
@@ -113,7 +115,7 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_kubeconfig(path, access, user=name)
 
-    own = f"https://127.0.0.1:{SWITCH_PORT}" if record.has_switch else local
+    own = f"https://127.0.0.1:{SWITCH_PORT}" if record.has_switch and not this_sandbox() else local
     identity("admin", "kubernetes-admin", (record.administrators,), own, layout.kubeconfig)
     if record.administrators != MASTERS:
         identity(SUPERUSER, SUPERUSER, (MASTERS,), local, layout.identity(SUPERUSER))

@@ -5,6 +5,8 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
+from kajitori.datadir.sandbox import SandboxLayout
+
 
 @dataclass(frozen=True, slots=True)
 class NodeLayout:
@@ -68,7 +70,7 @@ class EtcdLayout:
 
 _NAMES = frozenset({"cluster", "lock", "supervisor", "kubeconfig", "pki", "store", "logs"})
 _NAMES |= {"parts", "identities", "nodes", "settings", "servers", "etcd", "apiserver"}
-_WHOLE_NAMES = re.compile(r"volumes|\.restore|before-restore\.\d{8}-\d{6}-[0-9a-f]{4}")
+_WHOLE_NAMES = re.compile(r"volumes|\.sandbox|\.restore|before-restore\.\d{8}-\d{6}-[0-9a-f]{4}")
 _COPIES = (".bak", ".old", ".orig", ".tar", ".gz", ".tgz", ".xz", ".zst", ".zip")
 """Endings of the copies that users make."""
 
@@ -159,6 +161,10 @@ class Layout:
     @property
     def etcd(self) -> EtcdLayout:
         return EtcdLayout(self.root / "etcd")
+
+    @property
+    def sandbox(self) -> SandboxLayout:
+        return SandboxLayout(self.root / ".sandbox")
 
     @property
     def api_socket(self) -> Path:

@@ -7,14 +7,17 @@ import subprocess
 from pathlib import Path
 
 from kajitori.cli.reports import Finding
+from kajitori.datadir.sandbox import this_sandbox
 from kajitori.kit.distribution import install_command
 from kajitori.kit.kernel_modules import load_module
+from kajitori.kit.user_namespace import in_user_namespace
 
 KERNEL_MIN = (5, 13)
 """kube-proxy requires the same for its nftables mode."""
 CGROUPS = Path("/sys/fs/cgroup")
 _NET_ADMIN, _SYS_ADMIN = 1 << 12, 1 << 21
 _PRIVILEGED = "in a container, use `docker run --privileged`"
+LOAD_BR_NETFILTER = "sudo modprobe br_netfilter; to load it at boot, add that name to /etc/modules"
 _NEEDS_ROOT = "not checked, because this needs root"
 _RULES = """\
 table {family} kajitori-doctor {{
@@ -57,6 +60,8 @@ def bridge_netfilter(sysctls: Path = Path("/proc/sys/net/bridge")) -> Finding:
         return Finding("br_netfilter", _NEEDS_ROOT)
     if sysctls.is_dir() or load_module("br_netfilter"):
         return Finding("br_netfilter", "loaded")
+    if in_user_namespace():
+        return Finding("br_netfilter", "the kernel module is not loaded", LOAD_BR_NETFILTER, fatal=True)
     remedy = "modprobe br_netfilter (for a container, on its host); after a kernel upgrade, reboot first"
     return Finding("br_netfilter", "the kernel module cannot be loaded", remedy, fatal=True)
 
@@ -91,6 +96,8 @@ def overlayfs(data_dir: Path) -> Finding:
 
 
 def cgroups(root: Path = CGROUPS) -> Finding:
+    if (sandbox := this_sandbox()) and sandbox.without_limits:
+        return Finding("cgroups", "limits are not enforced", sandbox.without_limits)
     listed = root / "cgroup.controllers"
     unified = listed.exists()
     present = listed.read_text().split() if unified else [path.name for path in root.glob("*")]

@@ -7,6 +7,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from kajitori.kit.user_namespace import in_user_namespace
+
 
 @dataclass(frozen=True, slots=True)
 class User:
@@ -37,7 +39,7 @@ def invoking_user() -> User:
 def acting_as(uid: int, gid: int) -> Iterator[None]:
     """Drop root's privileges, so that new files belong to the user and the user's symlinks lead only where the user
     may write."""
-    if os.geteuid() != 0 or uid == 0:
+    if os.geteuid() != 0 or uid == 0 or in_user_namespace():
         yield
         return
     own_gid, groups = os.getegid(), os.getgroups()

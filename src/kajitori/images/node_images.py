@@ -62,4 +62,6 @@ def local_nodes(layout: Layout) -> list[NodeImages]:
     """Raises CommandError unless the cluster is running."""
     record = require_record(layout)
     require_running(layout)
-    return [NodeImages(name, layout.node(name).containerd_socket) for name in record.node_names]
+    return [
+        NodeImages(name, layout.sandbox.reachable(layout.node(name).containerd_socket)) for name in record.node_names
+    ]

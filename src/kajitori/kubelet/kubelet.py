@@ -17,6 +17,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock
+from kajitori.kit.user_namespace import mapped_ids
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.csi.plugin import CsiPlugin
 from kajitori.kubelet.devices.manager import DeviceManager
@@ -146,7 +147,9 @@ class Kubelet:
         if self._containerd is not None:
             share_root(self.config.root_dir, self.config.root_links)
         machine = read_machine(self.config.root_dir)
-        self._abilities = HostFeatures(machine.apparmor, self.config.allowed_unsafe_sysctls)
+        self._abilities = HostFeatures(
+            machine.apparmor, self.config.allowed_unsafe_sysctls, min(mapped_ids(), mapped_ids("gid"))
+        )
         events = EventRecorder(self._client, self._clock, "kubelet", self.config.node_name)
         volumes = VolumeReconciler(
             self._client, self._cache, self._clock, events, self.config, self.workers, self._volumes_changed
@@ -443,5 +446,7 @@ class Kubelet:
 def _cri_runtime(config: KubeletConfig, metrics: AgentMetrics, around_pull: AroundPull | None) -> Runtime:
     from kajitori.kubelet.runtime.cri_runtime import CriRuntime
 
-    runtime: Runtime = CriRuntime(str(config.containerd.socket), metrics, around_pull)
+    runtime: Runtime = CriRuntime(
+        str(config.containerd.socket), metrics, around_pull, has_cgroups=config.containerd.has_cgroups
+    )
     return runtime

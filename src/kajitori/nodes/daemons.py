@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from kajitori.datadir.layout import Layout
+from kajitori.datadir.sandbox import has_cgroups
 from kajitori.host.doctor import CNI_FOLDERS, cni_folder
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.envoy.process.pid_record import read_record
@@ -15,6 +16,7 @@ def containerd_config(layout: Layout, node: str) -> ContainerdConfig:
         state=paths.runtime,
         cni_conf_dir=paths.root / "cni",
         cni_bin_dir=cni_folder() or CNI_FOLDERS[0],
+        has_cgroups=has_cgroups(),
     )
 
 

@@ -1,6 +1,8 @@
 """Connects the image pulls of a further node with the servers that the host's settings name."""
 
 import os
+import socket
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
@@ -11,10 +13,12 @@ from kajitori.network.dns.upstream import nameservers_in
 from kajitori.network.podnet.host_loopback import HostLoopback
 
 
-def host_loopback(containerd: ContainerdConfig, clock: Clock) -> HostLoopback:
+def host_loopback(
+    containerd: ContainerdConfig, clock: Clock, new_socket: Callable[[int, int], socket.socket] = socket.socket
+) -> HostLoopback:
     """The node agent has left the host's network namespace, but its parent, the supervisor, has not."""
     netns = Path(f"/proc/{os.getppid()}/ns/net")
-    return HostLoopback(netns, clock, _resolvers, partial(mirror_endpoints, containerd.host_config))
+    return HostLoopback(netns, clock, _resolvers, partial(mirror_endpoints, containerd.host_config), new_socket)
 
 
 def _resolvers() -> list[str]:

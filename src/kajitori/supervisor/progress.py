@@ -11,8 +11,10 @@ from typing import Protocol
 
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.clusters import clusters_dir
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord, require_record
+from kajitori.datadir.sandbox import this_sandbox
 from kajitori.host.service_unit import USUAL
 from kajitori.host.user import sudo_user
 
@@ -60,6 +62,10 @@ def next_steps(layout: Layout, record: ClusterRecord) -> str:
     if not record.role.is_server:
         return "Next, run on a server:\n  kajitori node list"
     data_dir = "" if layout.root == USUAL else f" --data-dir {shlex.quote(str(layout.root))}"
+    if layout.root.parent == clusters_dir():
+        data_dir = f" --name {layout.root.name}"
+    elif this_sandbox() and layout.root.parent / f"{layout.root.name}-clusters" == clusters_dir():
+        data_dir = ""
     if sudo_user() is not None:  # only root can read the cluster's kubeconfig
         return (
             f"Next, run:\n  sudo kajitori kubectl{data_dir} get nodes\n"
@@ -82,6 +88,8 @@ class TerminalReporter:
             self._print(f"{text} ready after {time.monotonic() - self._began:.1f} s")
         elif event is Event.DONE:
             self._print(f"kubeconfig: {self._layout.kubeconfig}{self._remark}")
+            for forward in self._layout.sandbox.forwards():
+                self._print(f"{forward.name}: 127.0.0.1:{forward.host_port}")
             with contextlib.suppress(CommandError):
                 self._print(next_steps(self._layout, require_record(self._layout)))
         else:

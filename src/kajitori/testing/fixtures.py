@@ -71,7 +71,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "cluster(nodes, apiserver): the simulated nodes and API server flags of a test")
+    config.addinivalue_line("markers", "cluster(nodes, apiserver, containers, images): the cluster of a test")
 
 
 @pytest.fixture(scope="session")

@@ -70,9 +70,19 @@ class ClusterPool:
         shutil.rmtree(self._folder, ignore_errors=True)
 
     @contextmanager
-    def cluster(self, nodes: Nodes = 1, apiserver: Sequence[str] = ()) -> Iterator[Cluster]:
+    def cluster(
+        self,
+        nodes: Nodes = 1,
+        apiserver: Sequence[str] = (),
+        *,
+        containers: bool = False,
+        images: Sequence[str | Path] = (),
+    ) -> Iterator[Cluster]:
         """A new cluster, removed afterwards. `nodes` is a number, a list of node groups, or the path of a file with
-        them. `apiserver` has flags such as `--enable-admission-plugins=NAME`."""
+        them. `apiserver` has flags such as `--enable-admission-plugins=NAME`. With `containers`, the nodes are real,
+        and have the `images` (see `ContainerCluster.load_image`)."""
+        if images and not containers:
+            raise ValueError("images needs containers=True: simulated nodes run no images")
         if not isinstance(nodes, int | str | Path | list | tuple) or (isinstance(nodes, int) and nodes < 0):
             raise ValueError(f"nodes={nodes!r}: must be a whole number, 0 or more, or node groups")
         try:
@@ -80,6 +90,12 @@ class ClusterPool:
             flags = for_test_cluster([apiserver] if isinstance(apiserver, str) else apiserver)
         except (BadConfiguration, CommandError) as error:
             raise ValueError(str(error)) from None
+        if containers:
+            from kajitori.testing.containers import cluster_with_containers
+
+            with cluster_with_containers(nodes, flags, [images] if isinstance(images, str | Path) else images) as real:
+                yield real
+            return
         response = self._ask(nodes=nodes, apiserver=flags)
         kubeconfig = Path(response["kubeconfig"])
         try:

@@ -491,3 +491,20 @@ def test_swap_limit_support_is_detected_in_a_child_cgroup(tmp_path):
     assert not limits_swap("/n", tmp_path)
     (tmp_path / "n" / "memory.swap.max").touch()
     assert limits_swap("/n", tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("spec", "named"),
+    [
+        ({"securityContext": {"runAsUser": 65_535, "fsGroup": 65_535}}, ""),
+        ({"securityContext": {"fsGroup": 65_536}}, "fsGroup is 65536"),
+        ({"securityContext": {"supplementalGroups": [1, 70_000]}}, "supplementalGroups is 70000"),
+        ({"initContainers": [{"name": "i", "securityContext": {"runAsGroup": 70_000}}]}, "runAsGroup is 70000"),
+        ({"hostUsers": False}, "hostUsers: false"),
+    ],
+)
+def test_a_rootless_node_rejects_ids_that_it_does_not_have(spec: dict, named: str) -> None:
+    found = {"metadata": {"name": "a", "namespace": "default"}, "spec": {"containers": [{"name": "a"}], **spec}}
+    assert rejection(found, [], {"pods": "1"}, None) is None
+    reason, message = rejection(found, [], {"pods": "1"}, None, HostFeatures(ids=65_536)) or ("", "")
+    assert (reason, message[: len(named)]) == ("IDNotMapped" if named else "", named)

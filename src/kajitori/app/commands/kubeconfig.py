@@ -11,6 +11,7 @@ from kajitori.datadir.addresses import reached_at
 from kajitori.datadir.known_servers import read_servers
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import require_server
+from kajitori.datadir.sandbox import HOST_ADDRESS
 
 
 def kubeconfig_text(data_dir: Path, server: str) -> str:
@@ -20,11 +21,12 @@ def kubeconfig_text(data_dir: Path, server: str) -> str:
     """
     layout = Layout(data_dir)
     record = require_server(layout)
-    url = server or f"https://{reached_at(record)}"
+    is_sandboxed = layout.sandbox.root.is_dir()
+    url = server or f"https://{f'127.0.0.1:{record.port}' if is_sandboxed else reached_at(record)}"
     host = urlsplit(url).hostname
     if not url.startswith("https://") or not host:
         raise CommandError(f"--server {server}: must be https://HOST:PORT")
-    if host not in {name.lower() for name in alternative_names(record)}:
+    if host not in {*([HOST_ADDRESS] * is_sandboxed), *(name.lower() for name in alternative_names(record))}:
         raise CommandError(
             f"the API server's certificate is not valid for {host}: stop the cluster, and start it with `kajitori up "
             f"--tls-san {host}`"
@@ -32,7 +34,11 @@ def kubeconfig_text(data_dir: Path, server: str) -> str:
     document = yaml.safe_load(layout.kubeconfig.read_text())
     cluster = document["clusters"][0]["cluster"]
     cluster["server"] = url
-    others = [] if server or not record.has_switch else [f"https://{other}" for other in read_servers(layout.servers)]
+    others = (
+        []
+        if server or is_sandboxed or not record.has_switch
+        else [f"https://{other}" for other in read_servers(layout.servers)]
+    )
     for other in others:
         if other != url:
             name = str(urlsplit(other).hostname)

@@ -16,6 +16,7 @@ from kajitori.api.yaml_documents import load_yaml
 from kajitori.app.commands.kubeconfig import kubeconfig_text
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.clusters import clusters_dir
 from kajitori.cli.reports import MergedContext
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import require_server
@@ -23,6 +24,7 @@ from kajitori.host.service_unit import USUAL
 from kajitori.host.user import User, acting_as, invoking_user
 from kajitori.host.user_kubeconfig import LISTS, Document, editing, read_document
 from kajitori.kit.files import replace_file
+from kajitori.sandbox.registry import registered
 
 EXTENSION = "kajitori.io/cluster"
 
@@ -63,6 +65,8 @@ def merge_kubeconfig(data_dir: Path, name: str, server: str) -> MergedContext:
 
 
 def _default_name(data_dir: Path) -> str:
+    if name := registered(clusters_dir()).get(data_dir):
+        return name
     return "kajitori" if data_dir.name == USUAL.name else f"kajitori-{re.sub(r'[^A-Za-z0-9._-]+', '-', data_dir.name)}"
 
 

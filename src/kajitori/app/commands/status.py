@@ -41,7 +41,19 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
     server = f"127.0.0.1:{record.port if record.role.is_server else SWITCH_PORT}"
     clocks = asyncio.run(skewed_clocks(layout, SystemClock(), server)) if running and record.has_switch else {}
     disk = full_disk(layout) or "ok"
-    return ClusterStatus(str(layout.root), running, f"https://{server}", api, components, nodes, disk, members, clocks)
+    return ClusterStatus(
+        str(layout.root),
+        running,
+        f"https://{server}",
+        api,
+        components,
+        nodes,
+        disk,
+        members,
+        clocks,
+        record.http_port,
+        record.https_port,
+    )
 
 
 def _component_status(layout: Layout, name: str) -> ComponentStatus:

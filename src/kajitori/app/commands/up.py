@@ -11,8 +11,10 @@ from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.preflight import check_servers, check_settings, check_start, stored_record
 from kajitori.app.commands.start import start
 from kajitori.app.settings.secure_defaults import making_room, secured, still_readable
+from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.options.cluster import FLAG_FIELDS, STORES, Scope, in_scope
+from kajitori.cli.options.clusters import clusters_dir
 from kajitori.cli.options.option import renewed
 from kajitori.credentials.prepare import prepare
 from kajitori.datadir import data_dir, restore_commit
@@ -20,8 +22,10 @@ from kajitori.datadir.failure import about_file
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running
 from kajitori.datadir.record import ETCD, ClusterRecord, Role, require_record, write_record
+from kajitori.datadir.sandbox import this_sandbox
 from kajitori.etcd.member import member_address, member_name, peer_url, permit_birth
 from kajitori.host.service_unit import Service
+from kajitori.sandbox.registry import registered
 
 
 def up(options: UpOptions, *, in_place: bool = False) -> None:
@@ -37,11 +41,24 @@ def up(options: UpOptions, *, in_place: bool = False) -> None:
 
         change_nodes(layout, before, record)
         return
+    record = _as_one_of_several(layout, record, options)
     with ThreadPoolExecutor(1) as beside:  # the checks mostly wait for other programs
         admin_key = beside.submit(new_person_key).result if before is None else new_person_key
         _check(layout, record)
         record = _prepare(layout, before, record, admin_key, secure_defaults=options.secure_defaults)
     start(layout, record, detach=options.detach, wait=options.wait, service=bool(options.service), in_place=in_place)
+
+
+def _as_one_of_several(layout: Layout, record: ClusterRecord, options: UpOptions) -> ClusterRecord:
+    """A named or rootless cluster gets free ports."""
+    facts = this_sandbox()
+    if is_running(layout) or not (facts or (registered(clusters_dir()).get(layout.root) and not record.nodes)):
+        return record
+    from kajitori.sandbox.cluster_ports import with_free_ports
+
+    if facts and facts.without_limits and record.nodes:
+        warn(f"CPU and memory limits are not enforced, and pods have no metrics, because {facts.without_limits}")
+    return with_free_ports(layout, record, options.given, clusters_dir())
 
 
 def _check(layout: Layout, record: ClusterRecord) -> None:

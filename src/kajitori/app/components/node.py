@@ -1,12 +1,12 @@
 """Runs one node as a process: kubelet, Services, routes, DNS, and on the first node the Ingress."""
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from functools import partial
 from typing import Any, cast
 
-from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.core import NODE, SERVICE
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import parse_timestamp
 from kajitori.app.components.isolation import Components
@@ -26,6 +26,7 @@ from kajitori.datadir.cluster_network import cluster_network
 from kajitori.datadir.failure import leaves
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord, require_record, update_format
+from kajitori.datadir.sandbox import this_sandbox
 from kajitori.host.readiness import notify_ready
 from kajitori.images.distribution import take_over_images
 from kajitori.kit.clock import Clock, SystemClock
@@ -36,6 +37,7 @@ from kajitori.kubelet.kubelet import Kubelet
 from kajitori.kubelet.node.machine import outlive_pods
 from kajitori.kubelet.runtime.cgroup_driver import with_cgroup_driver
 from kajitori.kubelet.runtime.containerd import ContainerdError
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.dns.clients import ClusterClients
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
 from kajitori.network.dns.service import METRICS_PORT, Announcer
@@ -145,7 +147,7 @@ class _Node:
             furnish=self._take_over_images,
             guard=self._policies.admit,
             copy_image=elsewhere.copy,
-            around_pull=host_loopback(config.containerd, self._clock).during if self._number > 1 else None,
+            around_pull=self._around_pull(config.containerd),
             volumes_changed=partial(update_format, self._layout),
         )
         self._waited.append(_node_ready(cache, self._name, self._clock.now()))
@@ -159,7 +161,27 @@ class _Node:
             services.append(follow_servers(cache, self._layout, self._name))
         if self._serves_ingress:
             services += self._ingress()
+        if this_sandbox() and self._number == 1:
+            services.append(self._components.keep("port forwarding", self._service_ports()))
         return [*services, self._notify()]
+
+    def _around_pull(self, containerd: ContainerdConfig) -> Callable[..., Any] | None:
+        """Only the host's own node reaches registries and proxies on the host's loopback directly."""
+        if this_sandbox():
+            from kajitori.sandbox.control import host_socket
+
+            return host_loopback(containerd, self._clock, partial(host_socket, self._layout.sandbox)).during
+        return host_loopback(containerd, self._clock).during if self._number > 1 else None
+
+    def _service_ports(self) -> Callable[[], Coroutine[Any, Any, None]]:
+        from kajitori.sandbox.control import Message, request
+        from kajitori.sandbox.service_ports import ServicePorts
+
+        async def forward(message: Message) -> Message:
+            return (await asyncio.to_thread(request, self._layout.sandbox, message))[0]
+
+        address = self._record.node_address(self._name)
+        return ServicePorts(self._shared.informer(SERVICE), address, forward, self._events, self._clock).run
 
     async def leave(self) -> None:
         """Stop this machine, whose node was removed on a server."""

@@ -7,7 +7,7 @@ import click
 from kajitori.cli.console import progress
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application
-from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option, yes_option
+from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, cluster_name, data_dir_option, yes_option
 
 
 @click.command(cls=Command, examples=("sudo kajitori backup cluster.tar.gz",))
@@ -35,7 +35,7 @@ def restore(application: Application, data_dir: Path, archive: Path, force: bool
 
     Images are kept, and so are volumes unless the backup contains them.
     """
-    on_others = application.restore(data_dir, archive, force=force, yes=yes)
+    on_others = application.restore(data_dir, archive, force=force, yes=yes, name=cluster_name())
     progress(f"restored {archive} in {data_dir}: start it with `kajitori up`")
     if on_others:
         progress(f"then, on each other server: {on_others}")

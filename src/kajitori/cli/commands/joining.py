@@ -14,7 +14,7 @@ from kajitori.cli.console import is_interactive, progress, warn
 from kajitori.cli.help import Command, Group
 from kajitori.cli.interface import Application, JoinOptions
 from kajitori.cli.options.cluster import Scope, in_scope, sections
-from kajitori.cli.options.shared import data_dir_option, detach_option, output_option, wait_option
+from kajitori.cli.options.shared import data_dir_option, detach_option, only_data_dir_option, output_option, wait_option
 from kajitori.cli.options.table import OwnOptions
 from kajitori.cli.output import print_json, print_table
 
@@ -124,7 +124,7 @@ def delete(application: Application, data_dir: Path, token: str) -> None:
 @click.command(
     cls=Command, examples=("sudo kajitori join 192.168.1.10:6443 --token ID.SECRET --ca sha256:HASH --detach",)
 )
-@data_dir_option
+@only_data_dir_option
 @click.argument("server", default="", metavar="[HOST:PORT]")
 @click.option("--token", default="", callback=_matching(_TOKEN, "ID.SECRET"), help="Bootstrap token.")
 @click.option("--ca", default="", callback=_matching(_HASH, "sha256:HASH"), help="Hash of the cluster CA's public key.")

@@ -4,23 +4,26 @@ import shlex
 from pathlib import Path
 
 import click
+from click.core import ParameterSource
 
 from kajitori.cli.console import progress
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application
-from kajitori.cli.options.shared import data_dir_option
+from kajitori.cli.options.clusters import is_cluster_name, named_data_dir
+from kajitori.cli.options.shared import only_data_dir_option
 
 
 @click.command(
     cls=Command,
     examples=("sudo kajitori kubeconfig --merge --name dev", "sudo kajitori kubeconfig > remote.kubeconfig"),
 )
-@data_dir_option
+@only_data_dir_option
 @click.option("--merge", is_flag=True, help="Add a context to $KUBECONFIG or ~/.kube/config instead of printing.")
 @click.option(
     "--name",
     metavar="NAME",
-    help="Name of the merged context. [default: kajitori, or kajitori-DIR for another data directory]",
+    help="Name of an existing cluster, or else of the merged context. [default: $KAJITORI_NAME, kajitori, or "
+    "kajitori-DIR for another data directory]",
 )
 @click.option(
     "--server",
@@ -35,8 +38,11 @@ def kubeconfig(application: Application, data_dir: Path, merge: bool, name: str 
     --merge changes no other entry, and sets the current context only if there is none. Under sudo it writes to the
     invoking user's kubeconfig. `kajitori down --purge` removes the context.
     """
-    if name is not None and not (merge and name.strip()):
-        raise click.UsageError("--name needs --merge and must not be empty")
+    has_directory = click.get_current_context().get_parameter_source("data_dir") is not ParameterSource.DEFAULT
+    if name and not has_directory and is_cluster_name(name) and named_data_dir(name).is_dir():
+        data_dir = named_data_dir(name)
+    elif name is not None and not (merge and name.strip()):
+        raise click.UsageError("--name needs --merge and must not be empty, unless it is a cluster in `kajitori list`")
     if not merge:
         click.echo(application.kubeconfig(data_dir, server), nl=False)
         return

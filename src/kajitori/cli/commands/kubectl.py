@@ -7,7 +7,8 @@ import click
 
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application
-from kajitori.cli.options.shared import data_dir_option, default_data_dir
+from kajitori.cli.options.clusters import default_data_dir
+from kajitori.cli.options.shared import data_dir_option
 
 
 def _complete(context: click.Context, _parameter: click.Parameter | None, typed: str) -> list[str]:
@@ -17,14 +18,12 @@ def _complete(context: click.Context, _parameter: click.Parameter | None, typed:
 
 
 class _Verbatim(Command):
-    """Passes on everything after a leading --data-dir exactly as typed, including `--` and `--help`."""
+    """Passes on everything after a leading --data-dir or --name exactly as typed, including `--` and `--help`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         own = 0
-        if args and args[0] == "--data-dir":
-            own = 2
-        elif args and args[0].startswith("--data-dir="):
-            own = 1
+        while own < len(args) and args[own].partition("=")[0] in ("--data-dir", "--name"):
+            own += 1 if "=" in args[own] else 2
         return super().parse_args(ctx, [*args[:own], "--", *args[own:]])
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[Any]:
@@ -41,6 +40,6 @@ class _Verbatim(Command):
 def kubectl(application: Application, data_dir: Path, arguments: tuple[str, ...]) -> None:
     """Run the bundled kubectl against the cluster.
 
-    --data-dir must come before kubectl's arguments.
+    --data-dir and --name must come before kubectl's arguments.
     """
     application.kubectl(data_dir, arguments)

@@ -12,7 +12,14 @@ from kajitori.cli.options.apiserver import APISERVER
 from kajitori.cli.options.cluster import CLUSTER, sections
 from kajitori.cli.options.controllers import CONTROLLERS_OF_CLUSTER
 from kajitori.cli.options.proxy import PROXY
-from kajitori.cli.options.shared import EXISTING_FILE, data_dir_option, detach_option, wait_option, yes_option
+from kajitori.cli.options.shared import (
+    EXISTING_FILE,
+    cluster_name,
+    data_dir_option,
+    detach_option,
+    wait_option,
+    yes_option,
+)
 from kajitori.cli.options.table import OptionTable, OwnOptions
 
 _STORED: tuple[OwnOptions | OptionTable, ...] = (OwnOptions(sections()), APISERVER, CONTROLLERS_OF_CLUSTER, PROXY)
@@ -29,8 +36,8 @@ def _load_config(context: click.Context, _parameter: click.Parameter, file: Path
 @click.command(
     cls=Command,
     examples=(
-        "sudo kajitori up --detach --wait --nodes 3",
-        "kajitori up --nodes 0 --simulated-nodes 100    # needs no root",
+        "kajitori up --name dev --detach --wait --nodes 3",
+        "kajitori up --nodes 0 --simulated-nodes 100",
     ),
 )
 @detach_option
@@ -59,7 +66,7 @@ def up(application: Application, /, **options: Any) -> None:
     Options are stored: an existing cluster keeps those that you omit.
     """
     given = {name: value for table in _STORED for name, value in table.take(options).items()}
-    application.up(UpOptions(given=given, **options))
+    application.up(UpOptions(given=given, name=cluster_name(), **options))
 
 
 for _table in _STORED:

@@ -8,7 +8,8 @@ import click
 from kajitori.cli.console import progress
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application, CommandError
-from kajitori.cli.options.shared import NEW_FILE, data_dir_option, default_data_dir
+from kajitori.cli.options.clusters import default_data_dir
+from kajitori.cli.options.shared import NEW_FILE, data_dir_option
 
 
 def _complete(context: click.Context, _parameter: click.Parameter, typed: str) -> list[str]:

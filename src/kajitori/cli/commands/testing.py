@@ -28,14 +28,32 @@ from kajitori.cli.options.number_or_file import NumberOrFile
     metavar="NAME=VALUE",
     help="API server flag, such as enable-admission-plugins=NAME. Repeatable.",
 )
+@click.option("--containers", is_flag=True, help="Use real nodes, which run containers.")
+@click.option(
+    "--image",
+    multiple=True,
+    metavar="FILE|TAG=DIR",
+    help="With --containers, load an archive, or build an image.toml or a Dockerfile. Repeatable.",
+)
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
 @click.pass_obj
-def test(application: Application, nodes: int | Path, apiserver_arg: tuple[str, ...], command: tuple[str, ...]) -> None:
+def test(
+    application: Application,
+    nodes: int | Path,
+    apiserver_arg: tuple[str, ...],
+    containers: bool,
+    image: tuple[str, ...],
+    command: tuple[str, ...],
+) -> None:
     """Run a command against a temporary cluster.
 
     COMMAND finds the cluster in KUBECONFIG. The cluster is in memory, has controllers, a scheduler and simulated
     nodes, and needs no root. The exit code is that of COMMAND.
     """
+    if image and not containers:
+        raise click.UsageError("--image needs --containers")
+    if containers:
+        sys.exit(application.test_with_containers(command, nodes, apiserver_arg, image))
     sys.exit(application.test(command, nodes, apiserver_arg))
 
 

@@ -1,38 +1,60 @@
 """Options that several commands have."""
 
-import os
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any, TypeVar
 
 import click
 
+from kajitori.cli.options.clusters import default_data_dir, named_data_dir
+
+_Command = TypeVar("_Command", bound=Callable[..., Any])
 EXISTING_FILE = click.Path(path_type=Path, exists=True, dir_okay=False)
 NEW_FILE = click.Path(path_type=Path, dir_okay=False)
+_CLUSTER_NAME = "kajitori.cluster_name"
 
 
-def default_data_dir() -> Path:
-    """`/var/lib/kajitori` for root, the XDG state directory for other users; KAJITORI_DATA_DIR takes precedence."""
-    if configured := os.environ.get("KAJITORI_DATA_DIR"):
-        return Path(configured)
-    if os.geteuid() == 0:
-        return Path("/var/lib/kajitori")
-    state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
-    return Path(state) / "kajitori"
+def _note_name(context: click.Context, _parameter: click.Parameter, name: str | None) -> None:
+    if name is not None:
+        context.meta[_CLUSTER_NAME] = name
 
 
-def _inherited_data_dir() -> Path:
-    """The parent command's value: `kajitori node --data-dir D add` means `kajitori node add --data-dir D`."""
-    parent = click.get_current_context().parent
-    return (parent and parent.params.get("data_dir")) or default_data_dir()
+def cluster_name() -> str:
+    """The value of --name, or ""."""
+    return str(click.get_current_context().meta.get(_CLUSTER_NAME, ""))
 
 
-data_dir_option = click.option(
+def _chosen_data_dir(context: click.Context, parameter: click.Parameter, given: Path | None) -> Path:
+    """Options of the parent command count too: `kajitori node --data-dir D add` means `node add --data-dir D`."""
+    if (name := context.meta.get(_CLUSTER_NAME)) is None:
+        found = given or (context.parent and context.parent.params.get("data_dir")) or default_data_dir()
+    else:
+        found = named_data_dir(name)
+        if given not in (None, found) and (found.exists() or context.command.name not in ("up", "restore")):
+            raise click.UsageError(f"--name {name} means {found}, not {given}: omit --name or --data-dir", context)
+    chosen: Path = parameter.type.convert(given or found, parameter, context)
+    return chosen
+
+
+only_data_dir_option = click.option(
     "--data-dir",
     type=click.Path(path_type=Path, file_okay=False, readable=False, resolve_path=True),
-    default=_inherited_data_dir,
+    callback=_chosen_data_dir,
     metavar="DIR",
     help="Data directory of the cluster. [default: /var/lib/kajitori for root]",
 )
+"""For commands in which --name has another meaning."""
+NAME_HELP = "Name of the cluster. [default: $KAJITORI_NAME]"
+
+
+def data_dir_option(command: _Command) -> _Command:
+    """`--data-dir` and `--name`, which both arrive as `data_dir`."""
+    name = click.option(
+        "--name", "cluster", is_eager=True, expose_value=False, callback=_note_name, help=NAME_HELP, metavar="NAME"
+    )
+    return only_data_dir_option(name(command))
+
+
 output_option = click.option(
     "-o",
     "--output",

@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.runtime.pause_image import host_architecture
 
 OOM_SCORE_ADJ = -999
@@ -80,7 +81,7 @@ def read_machine(disk: Path) -> Machine:
         os_image=_os_image(),
         machine_id=machine_id(),
         boot_id=_text("/proc/sys/kernel/random/boot_id"),
-        apparmor=_text("/sys/module/apparmor/parameters/enabled") == "Y",
+        apparmor=_text("/sys/module/apparmor/parameters/enabled") == "Y" and not in_user_namespace(),
         huge_pages=read_huge_pages(),
         pids_max=_pids_max(),
         system_uuid=_text("/sys/class/dmi/id/product_uuid") or _text("/etc/machine-id"),

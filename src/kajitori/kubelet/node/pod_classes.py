@@ -32,7 +32,7 @@ def cgroup_traits(config: KubeletConfig, machine: Machine) -> CgroupTraits:
         is_unified(root),
         tuple(machine.huge_pages) if limits_huge_pages(root) else (),
         config.limits_cpu,
-        swap_bytes if limits_swap(config.cgroup, root) else None,
+        swap_bytes if config.containerd.has_cgroups and limits_swap(config.cgroup, root) else None,
     )
 
 
@@ -67,6 +67,8 @@ class NodeCgroups:
             await self._clock.sleep(GATHER_S)
 
     async def _write(self) -> None:
+        if not self._config.containerd.has_cgroups:
+            return
         config, pods = self._config, (pod for pod in self._pods() if not is_terminal(pod))
         classes = class_resources(pods, self._limits)
         groups = {class_cgroup(config.cgroup, quality): resources for quality, resources in classes.items()}

@@ -308,6 +308,8 @@ class PodActions:
     async def _limit_pod(self, resources: Resources) -> None:
         """Make or change the pod's own cgroup."""
         config = self._context.config
+        if not config.containerd.has_cgroups:
+            return
         try:
             await set_cgroup(pod_cgroup(config.cgroup, self._state.pod), resources, config.cgroup_root)
         except OSError as error:

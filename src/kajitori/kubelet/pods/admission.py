@@ -10,6 +10,7 @@ from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerat
 from kajitori.api.objects.pods import SAFE_SYSCTLS, amount, containers_of, host_ports, host_ports_clash, pod_requests
 from kajitori.api.objects.resource_claims import claimed_resources
 from kajitori.api.validation.resources import is_extended
+from kajitori.kit.user_namespace import ALL_IDS
 from kajitori.kubelet.pods.security import has_strict_groups
 
 AFFINITY = "NodeAffinity"
@@ -26,6 +27,8 @@ class HostFeatures:
     apparmor: bool = False
     unsafe_sysctls: tuple[str, ...] = ()
     """Names of sysctls, or beginnings of names with `*`, that are allowed beside the safe ones."""
+    ids: int = ALL_IDS
+    """The number of user and group ids, which is small on a rootless node."""
 
 
 def rejection(
@@ -42,6 +45,7 @@ def rejection(
         or _wrong_system(pod, node)
         or _lack(pod, others, allocatable, node)
         or _unconfined(pod, host)
+        or _unmapped(pod, host.ids)
     )
 
 
@@ -74,6 +78,21 @@ def _unconfined(pod: Object, host: HostFeatures) -> tuple[str, str] | None:
     profiles = [context["appArmorProfile"] for context in contexts if context and context.get("appArmorProfile")]
     if not host.apparmor and any(profile["type"] != "Unconfined" for profile in profiles):
         return "AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host"
+    return None
+
+
+def _unmapped(pod: Object, ids: int) -> tuple[str, str] | None:
+    if ids == ALL_IDS:
+        return None
+    limit = f"this rootless node has only the ids 0 to {ids - 1}"
+    if pod["spec"].get("hostUsers") is False:
+        return "IDNotMapped", f"hostUsers: false needs ids for a further user namespace, and {limit}: remove the field"
+    for context in (each.get("securityContext") or {} for each in (pod["spec"], *containers_of(pod["spec"]))):
+        named = [(name, context.get(name) or 0) for name in ("runAsUser", "runAsGroup", "fsGroup")]
+        for name, number in (*named, *(("supplementalGroups", n) for n in context.get("supplementalGroups") or ())):
+            if number >= ids:
+                fix = "use a lower one, or extend the user's ranges in /etc/subuid and /etc/subgid"
+                return "IDNotMapped", f"{name} is {number}, but {limit}: {fix}"
     return None
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from kajitori.kit.kernel_modules import load_module
 from kajitori.kit.mounts import MOUNTINFO, mount_points
+from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, read_host_containerd, toml_tables
 from kajitori.kubelet.runtime.pause_image import host_architecture, sandbox_image
 
@@ -33,6 +34,8 @@ class ContainerdConfig:
     cdi_dir: Path = CDI_DIR
     systemd_cgroups: bool = False
     """Whether systemd makes the cgroups of pods and containers."""
+    has_cgroups: bool = True
+    """False for a rootless node without a delegated cgroup: nothing is limited or measured."""
 
     @property
     def socket(self) -> Path:
@@ -78,7 +81,7 @@ def read_host_traits(root: Path) -> HostTraits:
     status = Path("/proc/self/status").read_text()
     capabilities = int(status.split("CapEff:")[1].split()[0], 16)
     return HostTraits(
-        bool(capabilities >> CAP_SYS_RESOURCE & 1),
+        bool(capabilities >> CAP_SYS_RESOURCE & 1) and not in_user_namespace(),
         "native" if why_no_overlayfs(root) else "overlayfs",
         selinux=Path("/sys/fs/selinux/enforce").exists(),
     )
@@ -153,7 +156,7 @@ disabled_plugins = [
   restrict_oom_score_adj = {str(not traits.may_lower_oom_score).lower()}
   stream_server_address = "127.0.0.1"
   stream_server_port = "0"
-  disable_cgroup = false
+  disable_cgroup = {str(not config.has_cgroups).lower()}
   tolerate_missing_hugetlb_controller = true
   enable_unprivileged_ports = true
   enable_unprivileged_icmp = true

@@ -95,9 +95,16 @@ class CriRuntime:
     """Close it with `close`; one channel serves every call."""
 
     def __init__(
-        self, socket_path: str, metrics: AgentMetrics | None = None, around_pull: AroundPull | None = None
+        self,
+        socket_path: str,
+        metrics: AgentMetrics | None = None,
+        around_pull: AroundPull | None = None,
+        *,
+        has_cgroups: bool = True,
     ) -> None:
-        """`metrics` count the calls and their failures."""
+        """`metrics` count the calls and their failures. Without cgroups, containerd would report the usage of the whole
+        session for each container, so only that of disks is passed on."""
+        self._has_cgroups = has_cgroups
         self._metrics = metrics or AgentMetrics()
         self._around_pull = around_pull
         self._channel = Channel(f"unix:{quote(socket_path)}")
@@ -224,6 +231,9 @@ class CriRuntime:
 
     async def usage(self) -> Sequence[ContainerUsage]:
         response = await self._call("ListContainerStats", pb.ListContainerStatsRequest())
+        for item in () if self._has_cgroups else response.stats:
+            item.ClearField("cpu")
+            item.ClearField("memory")
         return [container_usage(item) for item in response.stats]
 
     async def image_disk(self) -> ImageDisk:

@@ -17,6 +17,7 @@ from kajitori.kit import durability
 from kajitori.kit.files import replace_file
 from kajitori.kit.mounts import is_mount
 from kajitori.kit.threads import in_own_thread
+from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.command import run
 from kajitori.kubelet.volumes.problems import ExpansionFailed, ExpansionInfeasible
 from kajitori.kubelet.volumes.tree_copy import require_space
@@ -34,6 +35,8 @@ _REPAIRED = 1
 
 
 async def create_image(directory: Path, size_bytes: int) -> None:
+    if in_user_namespace():
+        raise OSError("enforceSize needs a loop device, which a rootless node cannot use: choose a class without it")
     image = directory / IMAGE_FILE
     image.touch(mode=0o600)
     os.truncate(image, size_bytes)

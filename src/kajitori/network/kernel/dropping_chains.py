@@ -5,6 +5,7 @@ They drop by their policy or by a rule without any condition, perhaps in a chain
 """
 
 import json
+import os
 import shutil
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -111,7 +112,11 @@ def legacy_families() -> list[IPFamily]:
     found = []
     for family in FAMILIES.values():
         names = Path(f"/proc/net/{family.nft}_tables_names")
-        if names.exists() and "filter" in names.read_text().split() and shutil.which(f"{family.iptables}-legacy"):
+        if (
+            os.access(names, os.R_OK)
+            and "filter" in names.read_text().split()
+            and shutil.which(f"{family.iptables}-legacy")
+        ):
             found.append(family)
     return found
 

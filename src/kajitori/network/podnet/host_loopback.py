@@ -42,7 +42,7 @@ _LOCALHOST = ("127.0.0.1", "::1")
 
 class HostLoopback:
     """`netns` is the file of the host's network namespace. `resolvers` returns the host's DNS servers, and `mirrors`
-    the registry mirrors, which containerd would skip without an error."""
+    the registry mirrors, which containerd would skip without an error. `new_socket` is called in `netns`."""
 
     def __init__(
         self,
@@ -50,7 +50,9 @@ class HostLoopback:
         clock: Clock,
         resolvers: Callable[[], Iterable[str]],
         mirrors: Callable[[], Iterable[Endpoint]],
+        new_socket: Callable[[int, int], socket.socket] = socket.socket,
     ) -> None:
+        self._new_socket = new_socket
         self._clock, self._resolvers, self._mirrors = clock, resolvers, mirrors
         # A socket stays in the namespace of the thread that created it.
         self._host = ThreadPoolExecutor(1, "host-sockets", join_netns, (netns,))
@@ -118,7 +120,7 @@ class HostLoopback:
 
     async def _connect(self, endpoint: Endpoint, kind: socket.SocketKind) -> socket.socket:
         loop, family = asyncio.get_running_loop(), socket.AF_INET6 if ":" in endpoint[0] else socket.AF_INET
-        connection = await loop.run_in_executor(self._host, socket.socket, family, kind)
+        connection = await loop.run_in_executor(self._host, self._new_socket, family, kind)
         try:
             connection.setblocking(False)
             await within(self._clock, _TIMEOUT_S, loop.sock_connect(connection, endpoint))

@@ -26,9 +26,18 @@ GROUP = "system:bootstrappers:kubeadm:default-node-token"
 _LETTERS = string.ascii_lowercase + string.digits
 
 
+def reject_sandboxed(layout: Layout) -> None:
+    if layout.sandbox.root.is_dir():
+        raise CommandError(
+            f"the cluster in {layout.root} is named or rootless, so other machines cannot reach its network: add nodes "
+            "with `kajitori node add`, or start a cluster as root without --name"
+        )
+
+
 def create_token(data_dir: Path, ttl_s: float, *, control_plane: bool = False) -> JoinCommand:
     """Raises CommandError."""
     layout = Layout(data_dir)
+    reject_sandboxed(layout)
     record = _server_record(layout)
     token_id, token_secret = _random(6), _random(16)
     if control_plane:

@@ -1,0 +1,25 @@
+"""`kajitori doctor` checks the host for the kind of cluster that `up` would start."""
+
+import os
+from pathlib import Path
+
+from kajitori.cli.options.clusters import clusters_dir
+from kajitori.cli.reports import Finding
+from kajitori.host.doctor import node_findings
+from kajitori.host.kernel_checks import LOAD_BR_NETFILTER
+from kajitori.sandbox import requirements
+from kajitori.sandbox.launch import missing_cgroups
+from kajitori.sandbox.registry import registered
+
+
+def findings(data_dir: Path) -> list[Finding]:
+    found = {each.name: each for each in node_findings(data_dir)}
+    if uid := os.geteuid():
+        found["user"] = Finding("user", f"uid {uid}: clusters are rootless")
+        if not Path("/proc/sys/net/bridge").is_dir():
+            found["br_netfilter"] = Finding("br_netfilter", "not loaded", LOAD_BR_NETFILTER, fatal=True)
+        missing = missing_cgroups()
+        found["cgroups"] = Finding("cgroups", "limits are not enforced" if missing else "delegated", missing)
+    elif data_dir.parent != clusters_dir() and data_dir not in registered(clusters_dir()):
+        return list(found.values())
+    return [*found.values(), *(each for each in requirements.findings() if each.name not in found)]

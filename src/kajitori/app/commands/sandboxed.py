@@ -1,0 +1,109 @@
+"""Decides whether a command runs in its cluster's sandbox. If so, this process's command line runs there."""
+
+import os
+import shutil
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import NoReturn
+
+from kajitori.cli.interface import CommandError, UpOptions
+from kajitori.cli.options.clusters import clusters_dir
+from kajitori.datadir import data_dir
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import is_running
+from kajitori.datadir.record import ClusterRecord, read_record
+from kajitori.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
+from kajitori.sandbox import registry
+from kajitori.sandbox.control import connect
+from kajitori.sandbox.entry import run_inside
+from kajitori.sandbox.launch import connect_or_start
+from kajitori.sandbox.requirements import reject_missing
+
+
+def enter(root: Path, *, start: bool, stops: bool = False, writes: Path | None = None) -> None:
+    """For a cluster that has a sandbox. Without `start`, this returns if the sandbox is not running. `writes` is a file
+    that the command creates."""
+    layout = Layout(root)
+    if this_sandbox():
+        return
+    if (owner := layout.sandbox.root.stat().st_uid) != os.geteuid():
+        raise CommandError(f"the cluster in {root} belongs to the user with uid {owner}: run this as that user")
+    if writes and (directory := str(writes.resolve().parent)) in PRIVATE_DIRECTORIES:
+        raise CommandError(f"{writes} would be lost, because this cluster has its own {directory}: write it elsewhere")
+    if start:
+        _run(layout, stops=stops)
+    connection = connect(layout.sandbox)
+    if connection and (code := run_inside(connection, layout, clusters_dir(), sys.argv[1:])) is not None:
+        sys.exit(code)
+
+
+def enter_for_up(options: UpOptions) -> None:
+    def has_nodes() -> bool:
+        before = None
+        with suppress(CommandError):  # `up` reports it
+            before = read_record(Layout(options.data_dir))
+        return bool(options.given.get("nodes", (before or ClusterRecord()).nodes))
+
+    is_named = bool(options.name) or options.data_dir.parent == clusters_dir()
+    if options.service and (is_named or Layout(options.data_dir).sandbox.root.exists()):
+        raise CommandError("--service is for the host's own cluster: omit --name, and run it as root")
+    if not options.service:
+        enter_new(options.data_dir, options.name, has_nodes)
+
+
+def enter_new(root: Path, name: str, has_nodes: Callable[[], bool]) -> None:
+    """For a command that may create the cluster. Nodes get a sandbox if the cluster has a name or its user is not root;
+    those that have run on the host stay there."""
+    layout, clusters = Layout(root), clusters_dir()
+    if this_sandbox():
+        return
+    if name:
+        data_dir.reject_foreign(layout)
+        data_dir.make(layout, with_runtime=False)
+        registry.register(clusters, root, name)
+    if os.path.isdir(layout.sandbox.root):  # noqa: PTH112 - `Path` raises for another user's directory
+        enter(root, start=True)
+    is_wanted = os.geteuid() or registry.registered(clusters).get(root) or root.parent == clusters
+    if is_wanted and has_nodes() and not is_running(layout) and not layout.node_folders():
+        try:
+            create(layout)
+        except CommandError:
+            _remove_unused(layout)
+            raise
+        _run(layout)
+
+
+def create(layout: Layout) -> None:
+    """Mark the data directory as that of a cluster in a sandbox. Raises CommandError."""
+    data_dir.reject_foreign(layout)
+    data_dir.reject_unmountable(layout)
+    reject_missing()
+    data_dir.make(layout, with_runtime=False)
+    layout.sandbox.root.mkdir(mode=0o700, exist_ok=True)
+
+
+def _run(layout: Layout, *, stops: bool = False) -> NoReturn:
+    clusters, code = clusters_dir(), None
+    with suppress(OSError):  # without a home directory, only `kajitori list` and other clusters miss this one
+        registry.register(clusters, layout.root)
+    try:
+        while code is None:
+            code = run_inside(connect_or_start(layout, clusters), layout, clusters, sys.argv[1:], stops=stops)
+    finally:
+        _remove_unused(layout)
+    sys.exit(code)
+
+
+def _remove_unused(layout: Layout) -> None:
+    """After a purge, and after a first `up` that was rejected."""
+    if data_dir.is_ours(layout):
+        return
+    if connection := connect(layout.sandbox):
+        connection.close()
+        return
+    shutil.rmtree(layout.sandbox.root, ignore_errors=True)
+    with suppress(OSError):
+        layout.root.rmdir()
+    registry.unregister(clusters_dir(), layout.root)

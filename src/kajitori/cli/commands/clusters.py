@@ -1,0 +1,35 @@
+"""`kajitori list`."""
+
+from dataclasses import asdict
+
+import click
+
+from kajitori.cli.console import progress
+from kajitori.cli.help import Command
+from kajitori.cli.interface import Application
+from kajitori.cli.options.shared import output_option
+from kajitori.cli.output import print_json, print_table
+
+
+@click.command(cls=Command, examples=("kajitori list", "kajitori list -o json"))
+@output_option
+@click.pass_obj
+def list(application: Application, output: str) -> None:
+    """List your clusters on this machine, and their forwarded ports."""
+    found = application.list_clusters()
+    if output == "json":
+        print_json({"clusters": [asdict(each) for each in found]})
+        return
+    if not found:
+        progress("there are no clusters: start one with `kajitori up`")
+        return
+    rows = ((each.name or "-", each.status, str(each.nodes), each.server or "-", each.data_dir) for each in found)
+    print_table([("NAME", "STATUS", "NODES", "API-SERVER", "DATA-DIR"), *rows])
+    ports = [
+        (each.name or each.data_dir, f"127.0.0.1:{port.host_port}/{port.protocol}", port.name)
+        for each in found
+        for port in each.ports
+    ]
+    if ports:
+        click.echo()
+        print_table([("CLUSTER", "ADDRESS", "FORWARDED-TO"), *ports])

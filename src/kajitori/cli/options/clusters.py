@@ -1,0 +1,41 @@
+"""Where clusters keep their data: by name, by variable, or by default. Standard library only."""
+
+import os
+import re
+from pathlib import Path
+
+from kajitori.cli.interface import CommandError
+
+_NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
+
+
+def usual_data_dir() -> Path:
+    """`/var/lib/kajitori` for root, the XDG state directory for other users."""
+    if os.geteuid() == 0:
+        return Path("/var/lib/kajitori")
+    state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
+    return Path(state) / "kajitori"
+
+
+def clusters_dir() -> Path:
+    """The parent of the data directories of named clusters."""
+    return Path(os.environ.get("KAJITORI_CLUSTERS_DIR") or f"{usual_data_dir()}-clusters").resolve()
+
+
+def is_cluster_name(name: str) -> bool:
+    return _NAME.fullmatch(name) is not None
+
+
+def named_data_dir(name: str) -> Path:
+    """Raises CommandError for an invalid name."""
+    if not is_cluster_name(name):
+        raise CommandError(f"{name!r} is not a cluster name: use up to 63 lowercase letters, digits and inner hyphens")
+    return (clusters_dir() / name).resolve()
+
+
+def default_data_dir() -> Path:
+    """KAJITORI_DATA_DIR comes before KAJITORI_NAME, because test clusters set it to hide all others."""
+    if configured := os.environ.get("KAJITORI_DATA_DIR"):
+        return Path(configured)
+    name = os.environ.get("KAJITORI_NAME")
+    return named_data_dir(name) if name else usual_data_dir()

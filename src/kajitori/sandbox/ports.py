@@ -1,0 +1,63 @@
+"""Chooses and binds ports on the host's loopback."""
+
+import errno
+import socket
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack
+from dataclasses import dataclass
+
+KINDS = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
+_TRIES = 1000
+_WITHOUT_IPV6 = (errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL)
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    """A request for a `Forward`. Its port on the host is `preferred`, or else the first free one from `fallback` on;
+    0 rules out either. With `port` 0, the port in the sandbox is the same as on the host."""
+
+    name: str
+    protocol: str
+    address: str
+    port: int
+    preferred: int
+    fallback: int
+
+
+def candidates(wanted: Wanted, avoid: Collection[int]) -> Iterator[int]:
+    if wanted.preferred:
+        yield wanted.preferred
+    if wanted.fallback:
+        yield from (port for port in range(wanted.fallback, min(wanted.fallback + _TRIES, 65536)) if port not in avoid)
+
+
+def bind_loopback(wanted: Wanted, avoid: Collection[int]) -> list[socket.socket]:
+    """Listening sockets for the first free candidate. Raises OSError for the last one."""
+    failure = OSError(errno.EADDRINUSE, "no port is free")
+    for port in candidates(wanted, avoid):
+        try:
+            return _bind(KINDS[wanted.protocol], port)
+        except OSError as error:
+            failure = error
+    raise failure
+
+
+def _bind(kind: socket.SocketKind, port: int) -> list[socket.socket]:
+    """Clients try both addresses for `localhost`, so another user must not be able to take one of them."""
+    with ExitStack() as opened:
+        found = []
+        for family, address in ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")):
+            try:
+                listener = opened.enter_context(socket.socket(family, kind))
+                listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
+                listener.bind((address, port))
+            except OSError as error:
+                if family == socket.AF_INET6 and error.errno in _WITHOUT_IPV6:
+                    break
+                raise
+            if kind == socket.SOCK_STREAM:
+                listener.listen(socket.SOMAXCONN)
+            listener.setblocking(False)
+            found.append(listener)
+        opened.pop_all()
+    return found
