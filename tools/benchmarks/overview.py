@@ -14,6 +14,7 @@ from tools.benchmarks.apiserver.servers import measure_servers
 from tools.benchmarks.controlplane import workloads
 from tools.benchmarks.network.links import measure_links
 from tools.benchmarks.node.latency import measure_idle, measure_pods, measure_start
+from tools.benchmarks.node.rootless import measure_rootless
 from tools.harness.connection import Target
 from tools.harness.measured_cluster import running
 
@@ -47,6 +48,7 @@ def main() -> None:
         metavar="FOLDER",
         help="with `api` or `servers`: measure its kube-apiserver beside ours",
     )
+    parser.add_argument("--rootless", action="store_true", help="with `node`: measure clusters of an ordinary user")
     parser.add_argument("--rounds", type=int, default=3, help="starts, failures or loads to measure (default 3)")
     parser.add_argument("--pods", type=int, default=10, help="pods to time (default 10)")
     parser.add_argument("--idle", type=float, default=180.0, help="idle seconds before memory is read (default 180)")
@@ -63,9 +65,7 @@ def main() -> None:
         parser.error(f"--upstream {arguments.upstream}: there is no kube-apiserver in this folder")
     parts = (arguments.only,) if arguments.only else ("node", "links", "api", "loops")
     if "node" in parts:
-        if os.geteuid() != 0:
-            sys.exit("bench: real nodes need root; `./run bench api` and `./run bench loops` do not")
-        _measure_node(arguments)
+        (measure_rootless if arguments.rootless or os.geteuid() else _measure_node)(arguments)
     if "links" in parts:
         if os.geteuid() != 0:
             sys.exit("bench: network namespaces need root; `./run bench api` and `./run bench loops` do not")
