@@ -1,10 +1,13 @@
 """Every page and action, in Chromium. All tests share one tab, and each fails on any script or policy error."""
 
+import os
 import re
+import subprocess
 
 import pytest
 from playwright.sync_api import expect
 
+from kajitori.host.kubectl import kubectl_path
 from tests.support.dashboard import (
     MARKUP,
     accessibility_faults,
@@ -213,6 +216,25 @@ def test_actions_without_a_permission_are_disabled(browser, cluster):
         visit(page, "/?namespace=shop")
         shows(page, "Revision", within=".component.by-store")
         expect(page.locator(".component.by-user .fact")).to_have_text("vic")
+
+
+def test_a_service_without_pods_is_a_finding_everywhere_and_its_command_fixes_it(page, cluster, space):
+    spec = {"selector": {"app": "ordres"}, "ports": [{"port": 80}]}
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "orders"}, "spec": spec}
+    cluster.apply([deployment("orders", replicas=1), service], space)
+    visit(page, f"/resources/services?namespace={space}&unhealthy=1")
+    follow(page, "orders")
+    shows(page, "Failing", within=".page-header")
+    shows(page, "no endpoints", "set the Service's selector to app=orders")
+    visit(page, f"/why?namespace={space}")
+    press(page, "日本語", "header")
+    try:
+        shows(page, f"Service {space}/orders", "Serviceのセレクターをapp=ordersにしてください。")
+    finally:
+        press(page, "English", "header")
+    kubectl = {"PATH": f"{kubectl_path().parent}:{os.environ['PATH']}"}
+    subprocess.run(page.locator(".cause .command code").text_content(), shell=True, env=kubectl, check=True)
+    shows(page, "Nothing is broken")
 
 
 def test_a_secret_is_hidden_until_it_is_revealed(page):

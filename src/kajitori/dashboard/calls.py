@@ -3,19 +3,13 @@
 from collections.abc import Awaitable, Callable, Mapping
 
 from kajitori.api.meta import Object
-from kajitori.dashboard import capacity, components, editing, journal, objects, permissions
+from kajitori.dashboard import capacity, components, editing, findings, journal, objects, permissions
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params
 from kajitori.why.connections import explain_connection
-from kajitori.why.objects import explain
 from kajitori.why.urls import explain_url
 
 Call = Callable[[Cluster, Params], Awaitable[object]]
-
-
-async def _why(cluster: Cluster, params: Params) -> Object:
-    name, namespace = params.segment("name", required=True), params.segment("namespace", required=True)
-    return (await explain(cluster.client, params.text("kind"), name, namespace)).document()
 
 
 async def _why_url(cluster: Cluster, params: Params) -> Object:
@@ -42,7 +36,9 @@ READS: Mapping[str, Call] = {
     "nodeResources": capacity.node_resources,
     "revisions": objects.revisions,
     "yaml": editing.read,
-    "why": _why,
+    "why": findings.of_object,
+    "findings": findings.of_namespace,
+    "broken": findings.broken,
     "whyUrl": _why_url,
     "whyConnection": _why_connection,
     "changes": journal.changes,

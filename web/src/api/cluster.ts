@@ -79,15 +79,3 @@ export function objectUrl({ kind, namespace, name }: Ref, tab = ""): string {
   const scope = (kind.namespaced && namespace) || CLUSTER_SCOPE;
   return href(["resources", resourceOf(kind), scope, name, ...(tab ? [tab] : [])]);
 }
-
-/** The kinds that `kajitori why` explains, owners first. */
-export const EXPLAINED = [
-  "deployments.apps",
-  "statefulsets.apps",
-  "daemonsets.apps",
-  "cronjobs.batch",
-  "jobs.batch",
-  "replicasets.apps",
-  "replicationcontrollers",
-  "pods",
-];

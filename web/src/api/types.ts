@@ -113,13 +113,53 @@ export interface Decision {
   nearMisses?: { node: string; obstacles: { problem: string }[] }[];
 }
 
+export type WhyState = "healthy" | "progressing" | "unknown" | "broken";
+
+interface Subject {
+  group: string;
+  kind: string;
+  namespace: string;
+  name: string;
+}
+
+export interface PrecedingChange {
+  object: Subject;
+  type: Change["type"];
+  time: string;
+  user: string;
+  fields: { path: string }[];
+}
+
+export interface Cause {
+  category: string;
+  reason: string;
+  message: string;
+  fix: string;
+  check: string;
+  case: string;
+  parameters: Record<string, string>;
+  evidence: { source: string; text: string }[];
+  command: string;
+  state: WhyState;
+  root: Subject | null;
+  change: PrecedingChange | null;
+}
+
+export interface Scan {
+  ok: boolean;
+  findings: (Cause & { affected: string[]; affectedCount: number })[];
+  progressing: Scan["findings"];
+  notes: string[];
+}
+
 export interface Explanation {
   kind: string;
   namespace: string;
   name: string;
   ok: boolean;
   summary: string;
-  causes: { category: string; reason: string; message: string; fix: string }[];
+  state: WhyState;
+  causes: Cause[];
   decision: Decision | null;
   notes: string[];
   similar: number;
@@ -261,7 +301,9 @@ export interface Calls {
   save: [Named & { original: string; text: string }, unknown];
   revisions: [Named, { revision: number; images: string[]; time: string }[]];
   usage: [{ namespace?: string; name?: string; labels?: string }, Sample[]];
-  why: [{ kind: string; namespace: string; name: string }, Explanation];
+  why: [{ kind: string; namespace: string; name: string; kubectl: string[] }, Explanation];
+  findings: [{ namespace: string; kubectl: string[] }, Scan];
+  broken: [{ kind: string; namespace: string }, string[]];
   whyUrl: [{ url: string; namespace: string }, Chain];
   whyConnection: [{ from: string; to: string; port: string; protocol: string; namespace: string }, Chain];
   changes: [ChangeQuery, Changes];

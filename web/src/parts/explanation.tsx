@@ -1,41 +1,27 @@
 /** Shows the result of `kajitori why`. */
-import { kindNamed } from "../api/cluster";
+import { kindNamed, resourceOf } from "../api/cluster";
 import type { Decision, Explanation, Ref } from "../api/types";
-import { useCall } from "../api/use-call";
+import { type Loaded, useCall } from "../api/use-call";
 import { count, several, t } from "../lib/text";
+import { forThisCluster } from "../ui/controls";
 import { HealthMark } from "../ui/health";
 import { Notes, Table } from "../ui/layout";
-import { Await } from "../ui/status";
+import { Finding } from "./cause";
 import { ObjectLink } from "./object-link";
-import { Reason } from "./reasons";
 
-const CATEGORIES: Record<string, string> = {
-  scheduling: "スケジューリング",
-  image: "イメージ",
-  volume: "ボリューム",
-  config: "設定",
-  probe: "Probe",
-  device: "デバイス",
-  network: "ネットワーク",
-  crash: "クラッシュ",
-  node: "ノード",
-  quota: "クォータ",
-  admission: "アドミッション",
-  workload: "ワークロード",
-};
-
-export function Why({ target, version }: { target: Ref; version: string }) {
-  const params = { kind: target.kind.kind, namespace: target.namespace, name: target.name };
-  const result = useCall("why", params, { refresh: version, everyMs: (found) => (found.ok ? 0 : 5000) });
-  return <Await result={result}>{(found) => <Explained found={found} />}</Await>;
+/** The explanation of an object. A fault can come from other objects, so a healthy one is checked again too. */
+export function useWhy(target: Ref, version: string): Loaded<Explanation> {
+  const { kind, namespace, name } = target;
+  const params = { kind: resourceOf(kind), namespace, name, kubectl: forThisCluster(["kubectl"]) };
+  return useCall("why", params, { refresh: version, everyMs: (found) => (found.ok ? 15_000 : 5000) });
 }
 
-function Explained({ found }: { found: Explanation }) {
+export function Explained({ found }: { found: Explanation }) {
   const { kind, namespace, name, similar } = found;
   return (
     <div class="explanation">
       <p class="headline">
-        <HealthMark health={found.ok ? "ok" : found.causes.length > 0 ? "bad" : "waiting"} />
+        <HealthMark health={found.ok ? "ok" : found.state === "broken" ? "bad" : "waiting"} />
         <span class="kind">{kind}</span>
         <ObjectLink kind={kindNamed(kind)} namespace={namespace} name={name} />
         <span lang="en">{found.summary}</span>
@@ -47,14 +33,7 @@ function Explained({ found }: { found: Explanation }) {
       </p>
       <div class="below">
         {found.causes.map((cause) => (
-          <div class="cause" key={cause.reason + cause.message}>
-            <p>
-              <strong>{cause.reason}</strong>{" "}
-              <span class="badge">{t(cause.category, CATEGORIES[cause.category] ?? cause.category)}</span>
-            </p>
-            <Reason reason={cause.reason} message={cause.message} />
-            <Fix text={cause.fix} />
-          </div>
+          <Finding key={cause.reason + cause.message} cause={cause} />
         ))}
         {found.decision && (
           <Scheduling decision={found.decision} isOpen={found.ok || found.decision.result !== "scheduled"} />
@@ -65,18 +44,6 @@ function Explained({ found }: { found: Explanation }) {
         <Notes notes={found.notes} />
       </div>
     </div>
-  );
-}
-
-export function Fix({ text }: { text: string }) {
-  if (!text) return null;
-  return (
-    <p class="fix">
-      <strong>{t("Fix", "対処")}</strong>
-      <span lang="en">
-        {text.split("`").map((piece, place) => (place % 2 ? <code key={piece}>{piece}</code> : piece))}
-      </span>
-    </p>
   );
 }
 

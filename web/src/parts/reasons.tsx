@@ -1,38 +1,8 @@
-/** Japanese sentences for the reasons that `kajitori why` reports. Its own sentences have the details, in English. */
+/** Japanese sentences for the hops of a request. `kajitori why` has the details, in English. */
 import { language } from "../lib/preferences";
-
-const PULL = "イメージを取得できません。イメージ名とタグ、レジストリへの接続、imagePullSecretsを確認してください。";
 
 const JAPANESE = new Map(
   Object.entries({
-    Unschedulable: "Podの条件を満たすノードがありません。",
-    SchedulingGated: "スケジューリングゲートが外されるまで、Podは配置されません。",
-    Preempting: "優先度の低いPodを退避させて、空きを作ろうとしています。",
-    Queued: "スケジューリングの順番を待っています。",
-    NotAttempted: "どのスケジューラーも、このPodをまだ処理していません。",
-    ErrImagePull: PULL,
-    ImagePullBackOff: PULL,
-    InvalidImageName: "イメージ名の形式が正しくありません。",
-    ErrImageNeverPull: "イメージがノードになく、imagePullPolicyにより取得もできません。",
-    CreateContainerConfigError: "Podの定義からコンテナの設定を作成できません。詳しい原因は次のメッセージにあります。",
-    StartError: "コンテナのコマンドを実行できません。",
-    CrashLoopBackOff: "コンテナが終了と再起動を繰り返しています。再起動前のログを確認してください。",
-    OOMKilled: "メモリ不足のため、コンテナが強制終了されました。",
-    Unhealthy: "Probe（ヘルスチェック）に失敗しています。",
-    Initializing: "Initコンテナの完了を待っています。",
-    FailedMount: "ボリュームをマウントできません。",
-    FailedAttachVolume: "ボリュームをノードにアタッチできません。",
-    FailedCreatePodSandBox: "Podの実行環境やネットワークを準備できません。",
-    StorageClassNotFound: "PersistentVolumeClaimが指定しているStorageClassが存在しません。",
-    Evicted: "ノードのリソース不足により、Podが退避されました。",
-    NodeNotReady: "Podが配置されたノードがReadyではありません。",
-    FailedCreate: "コントローラーによるPodの作成が、APIサーバーに拒否されました。",
-    ProgressDeadlineExceeded: "ロールアウトが期限内に進みませんでした。",
-    BackoffLimitExceeded: "再試行の回数が上限に達しました。",
-    Paused: "ロールアウトが一時停止されています。",
-    Suspended: "実行が一時停止されています。",
-    Finalizers: "ファイナライザーの完了を待っているため、削除が終わりません。",
-
     Matched: "リクエストに一致するルールがあります。",
     NoRule: "リクエストに一致するルールがありません。",
     Redirect: "リクエストはリダイレクトされます。",

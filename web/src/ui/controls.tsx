@@ -83,7 +83,7 @@ export function Search({ label, value, onChange, shortcut }: Field & { shortcut?
 }
 
 /** The shell that a command is pasted into may have another cluster or user selected. */
-function forThisCluster(words: string[]): string[] {
+export function forThisCluster(words: string[]): string[] {
   if (!about.value || (words[0] !== "kubectl" && words[1] !== "why")) return words;
   const { kubeconfig, context, as } = about.value;
   const end = words.includes("--") ? words.indexOf("--") : words.length;
@@ -92,19 +92,25 @@ function forThisCluster(words: string[]): string[] {
 }
 
 export function CommandLine({ words }: { words: string[] }) {
-  const line = shellLine(forThisCluster(words));
+  return (
+    <ShellLine line={shellLine(forThisCluster(words))}>
+      {words.map((word, place) => (
+        <>
+          {place > 0 && " "}
+          <span>{shellLine([word])}</span>
+        </>
+      ))}
+    </ShellLine>
+  );
+}
+
+/** A line to copy. `children` are shown instead of it. */
+export function ShellLine({ line, children }: { line: string; children?: ComponentChildren }) {
   const [copied, setCopied] = useState("");
   const copy = () => navigator.clipboard.writeText(line).then(() => setCopied(line));
   return (
     <div class="command">
-      <code>
-        {words.map((word, place) => (
-          <>
-            {place > 0 && " "}
-            <span>{shellLine([word])}</span>
-          </>
-        ))}
-      </code>
+      <code>{children ?? line}</code>
       <IconButton
         icon={copied === line ? "check" : "copy"}
         label={t("Copy the command", "コマンドをコピー")}

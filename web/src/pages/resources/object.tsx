@@ -1,12 +1,12 @@
 /** One object, with a tab for each way to look at it. */
 import type { ComponentChildren } from "preact";
-import { canWrite, EXPLAINED, kindOf, named, objectUrl, resourceOf } from "../../api/cluster";
+import { canWrite, kindOf, named, objectUrl, resourceOf } from "../../api/cluster";
 import { fieldIs, useRows } from "../../api/rows";
 import type { Container, Detail, Ref } from "../../api/types";
 import { useCall } from "../../api/use-call";
 import { t } from "../../lib/text";
 import { ChangeList } from "../../parts/change-list";
-import { Why } from "../../parts/explanation";
+import { Explained, useWhy } from "../../parts/explanation";
 import { HealthBadge } from "../../ui/health";
 import { PageHeader, Tabs } from "../../ui/layout";
 import { Await, lazy } from "../../ui/status";
@@ -30,11 +30,17 @@ export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
   const version = own.rows[0]?.version ?? "";
   const result = useCall("object", named(target), { refresh: version, everyMs: own.error ? 5000 : 0 });
   const detail = result.data;
+  const why = useWhy(target, version);
   const isPod = resource === "pods";
   const withDetail = (view: (found: Detail) => ComponentChildren) => () => <Await result={result}>{view}</Await>;
 
   const views: [path: string, label: string, applies: boolean, view: () => ComponentChildren][] = [
-    ["", t("Summary", "サマリー"), true, withDetail((found) => <Summary target={target} detail={found} row={own} />)],
+    [
+      "",
+      t("Summary", "サマリー"),
+      true,
+      withDetail((found) => <Summary target={target} detail={found} row={own} why={why.data} />),
+    ],
     ["yaml", "YAML", true, () => <YamlView target={target} version={version} />],
     ["events", t("Events", "イベント"), kind.kind !== "Event", () => <Events target={target} />],
     [
@@ -53,10 +59,10 @@ export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
     [
       "why",
       t("Why", "原因の調査"),
-      EXPLAINED.includes(resource),
+      kind.kind !== "Event",
       () => (
         <div class="card">
-          <Why target={target} version={version} />
+          <Await result={why}>{(found) => <Explained found={found} />}</Await>
         </div>
       ),
     ],
@@ -65,7 +71,8 @@ export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
   const view = shown.find(([path]) => path === tab) ?? shown[0];
   const lead = (
     <>
-      <span class="kind">{kind.kind}</span> {namespace} <HealthBadge health={detail?.health ?? ""} />
+      <span class="kind">{kind.kind}</span> {namespace}{" "}
+      <HealthBadge health={detail && why.data?.state === "broken" ? "bad" : (detail?.health ?? "")} />
     </>
   );
   return (

@@ -95,5 +95,7 @@ export function OwnerTree({ target, detail }: Root) {
 
 function brief({ kind, cells }: Row): string {
   if (kind.kind === "ReplicaSet") return `${cells[2]}/${cells[0]} · ${cells[4]}`;
+  if (kind.kind === "EndpointSlice")
+    return cells[2] === "<unset>" ? t("no endpoints", "エンドポイントなし") : `${cells[2]}`;
   return cells.slice(0, kind.kind === "Pod" ? 2 : 1).join(" · ");
 }

@@ -1,6 +1,6 @@
-import { useEffect } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 import { CLUSTER_SCOPE, canWrite, kindOf, loadKinds, namespace, resourceOf } from "../../api/cluster";
-import { useRows } from "../../api/rows";
+import { type Rows, useRows } from "../../api/rows";
 import type { Kind } from "../../api/types";
 import { useCall } from "../../api/use-call";
 import { param, segments, setParams, typeParams } from "../../lib/router";
@@ -47,8 +47,23 @@ export function ResourcesPage() {
   );
 }
 
-function List({ kind }: { kind: Kind }) {
+/** Objects of these kinds break through other objects, which their own status does not show. */
+const CHECKED =
+  /^(Service|Ingress|(HTTP|GRPC)Route|HorizontalPodAutoscaler|PodDisruptionBudget|\w+WebhookConfiguration)$/;
+
+function useCheckedRows(kind: Kind): Rows {
   const list = useRows({ kind, namespace: namespace() });
+  const params = CHECKED.test(kind.kind) ? { kind: resourceOf(kind), namespace: namespace() } : null;
+  const broken = useCall("broken", params, { everyMs: 5000 }).data;
+  const rows = useMemo(() => {
+    const ids = new Set(broken);
+    return ids.size ? list.rows.map((row) => (ids.has(row.id) ? { ...row, health: "bad" as const } : row)) : list.rows;
+  }, [list.rows, broken]);
+  return { ...list, rows };
+}
+
+function List({ kind }: { kind: Kind }) {
+  const list = useCheckedRows(kind);
   const { apiVersion, plural } = kind;
   const fromSchema = useCall("description", kindText(kind) ? null : { apiVersion, plural, kind: kind.kind }).data;
   const isWide = param("wide") !== "";

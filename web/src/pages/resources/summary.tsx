@@ -1,10 +1,10 @@
-import { EXPLAINED, resourceOf } from "../../api/cluster";
-import { isUnhealthy, type Rows } from "../../api/rows";
-import type { Condition, Detail, Ref } from "../../api/types";
+import { resourceOf } from "../../api/cluster";
+import type { Rows } from "../../api/rows";
+import type { Condition, Detail, Explanation, Ref } from "../../api/types";
 import { clockTime, t } from "../../lib/text";
 import { columnName } from "../../parts/columns";
 import { ConfigUses } from "../../parts/config-uses";
-import { Why } from "../../parts/explanation";
+import { Explained } from "../../parts/explanation";
 import { UsageCard } from "../../parts/usage";
 import { Card, FactList, Table } from "../../ui/layout";
 import { Capacity } from "./capacity";
@@ -13,16 +13,17 @@ import { OwnerTree } from "./owners";
 
 const ANNOTATION_MAX = 80;
 
-export function Summary({ target, detail, row }: { target: Ref; detail: Detail; row: Rows }) {
+export function Summary(props: { target: Ref; detail: Detail; row: Rows; why: Explanation | undefined }) {
+  const { target, detail, row, why } = props;
   const { kind, namespace, name } = target;
   const resource = resourceOf(kind);
   const isMeasured = resource === "pods" || resource === "nodes";
   return (
     <div class="with-detail">
       <div class="stack">
-        {isUnhealthy(detail.health) && EXPLAINED.includes(resource) && (
-          <Card title={t("Why it is not ready", "準備ができていない理由")}>
-            <Why target={target} version={row.rows[0]?.version ?? ""} />
+        {why && !why.ok && (
+          <Card title={t("Why it is not healthy", "正常でない理由")}>
+            <Explained found={why} />
           </Card>
         )}
         {resource === "configmaps" && (
@@ -33,7 +34,7 @@ export function Summary({ target, detail, row }: { target: Ref; detail: Detail; 
         {resource === "pods" && <Containers pod={detail.object} />}
         {resource === "nodes" && <Capacity name={name} node={detail.object} />}
         <OwnerTree target={target} detail={detail} />
-        {(isMeasured || detail.selector) && (
+        {(isMeasured || (detail.selector && (resource !== "services" || why?.ok))) && (
           <UsageCard
             limits={detail.limits}
             of={isMeasured ? { namespace, name } : { namespace, labels: detail.selector }}

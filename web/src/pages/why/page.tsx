@@ -1,12 +1,13 @@
 import { useState } from "preact/hooks";
-import { EXPLAINED, kindOf, namespace } from "../../api/cluster";
-import { useManyRows } from "../../api/rows";
-import { sortedBy } from "../../lib/collections";
+import { kindNamed, namespace } from "../../api/cluster";
+import type { Scan } from "../../api/types";
+import { useCall } from "../../api/use-call";
 import { count, t } from "../../lib/text";
-import { Why } from "../../parts/explanation";
-import { CommandLine } from "../../ui/controls";
+import { Finding } from "../../parts/cause";
+import { ObjectLink } from "../../parts/object-link";
+import { CommandLine, forThisCluster } from "../../ui/controls";
 import { Card, Empty, Notes, TabbedPage } from "../../ui/layout";
-import { Loading } from "../../ui/status";
+import { Await } from "../../ui/status";
 import { ConnectionCheck, UrlCheck } from "./traffic";
 
 const PAGE = 8;
@@ -16,11 +17,11 @@ export function WhyPage() {
     <TabbedPage
       title={t("Why", "原因の調査")}
       lead={t(
-        "Why a pod does not run, or a request does not arrive, and what would fix it.",
-        "Podが動かない理由や通信が届かない理由と、その対処方法を調べます。原因の詳細は英語で表示されます。",
+        "What is broken, or why a request does not arrive, and what would fix it.",
+        "問題の根本原因や通信が届かない理由と、その対処方法を調べます。",
       )}
       views={[
-        { path: "", label: t("Pods and workloads", "Podとワークロード"), content: <Unhealthy /> },
+        { path: "", label: t("Findings", "見つかった問題"), content: <Findings /> },
         { path: "url", label: t("A URL", "URL"), content: <UrlCheck /> },
         { path: "connection", label: t("Pod to pod", "Pod間の通信"), content: <ConnectionCheck /> },
       ]}
@@ -28,45 +29,54 @@ export function WhyPage() {
   );
 }
 
-/** Every unhealthy object is explained, either by itself or below its unhealthy owner. */
-function Unhealthy() {
-  const lists = useManyRows(
-    EXPLAINED.map((resource) => ({ kind: kindOf(resource), namespace: namespace(), unhealthy: true })),
-  );
+function Findings() {
+  const params = { namespace: namespace(), kubectl: forThisCluster(["kubectl"]) };
+  const result = useCall("findings", params, { everyMs: 5000 });
   const [shown, setShown] = useState(PAGE);
-  const notes = lists.flatMap((list) => list.error?.message ?? []);
-  if (lists.some((list) => !list.synced && !list.error)) return <Loading />;
-  const rows = lists.flatMap((list) => list.rows);
-  const ids = new Set(rows.map((row) => row.id));
-  const roots = sortedBy(
-    rows.filter((row) => !ids.has(row.owner)),
-    (row) => `${row.namespace} ${row.name}`,
-  );
-  const more = count(roots.length - shown);
   return (
-    <div class="stack">
-      {roots.length === 0 && notes.length === 0 && (
-        <Empty icon="check" title={t("All pods and workloads are healthy", "すべてのPodとワークロードが正常です")} />
-      )}
-      {roots.slice(0, shown).map((row) => (
-        <Card
-          key={row.id}
-          title={`${row.namespace} / ${row.name}`}
-          aside={
-            <CommandLine
-              words={["kajitori", "why", `${row.kind.kind.toLowerCase()}/${row.name}`, "-n", row.namespace]}
-            />
-          }
-        >
-          <Why target={row} version={row.version} />
-        </Card>
-      ))}
-      {roots.length > shown && (
-        <button type="button" onClick={() => setShown(shown + PAGE)}>
-          {t(`${more} more`, `ほか${more}件`)}
-        </button>
-      )}
-      <Notes notes={notes} />
-    </div>
+    <Await result={result}>
+      {({ ok, findings, progressing, notes }) => {
+        const every = [...findings, ...progressing];
+        const more = count(every.length - shown);
+        return (
+          <div class="stack">
+            <div class="toolbar">
+              <CommandLine words={["kajitori", "why", ...(namespace() ? ["-n", namespace()] : ["-A"])]} />
+            </div>
+            {ok && <Empty icon="check" title={t("Nothing is broken", "問題は見つかりませんでした")} />}
+            {every.slice(0, shown).map((each) => (
+              <RootCause key={JSON.stringify([each.check, each.case, each.root, each.fix])} found={each} />
+            ))}
+            {every.length > shown && (
+              <button type="button" onClick={() => setShown(shown + PAGE)}>
+                {t(`${more} more`, `ほか${more}件`)}
+              </button>
+            )}
+            <Notes notes={notes} />
+          </div>
+        );
+      }}
+    </Await>
+  );
+}
+
+function RootCause({ found }: { found: Scan["findings"][number] }) {
+  const { root, affected, affectedCount } = found;
+  const others = affectedCount - affected.length;
+  return (
+    <Card title={root ? `${root.kind} ${[root.namespace, root.name].filter(Boolean).join("/")}` : found.reason}>
+      <Finding cause={found} />
+      <ul class="labels affected" aria-label={t("Affected objects", "影響を受けるオブジェクト")}>
+        {affected.map((text) => {
+          const [, kind = "", within = "", name = ""] = /^(\S+) (?:([^/]*)\/)?(.*)$/.exec(text) ?? [];
+          return (
+            <li key={text}>
+              <span class="muted">{kind}</span> <ObjectLink kind={kindNamed(kind)} namespace={within} name={name} />
+            </li>
+          );
+        })}
+        {others > 0 && <li>{t(`${count(others)} more`, `ほか${count(others)}件`)}</li>}
+      </ul>
+    </Card>
   );
 }

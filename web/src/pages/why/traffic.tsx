@@ -7,7 +7,7 @@ import type { Chain } from "../../api/types";
 import { type Loaded, useCall } from "../../api/use-call";
 import { here, navigate, param } from "../../lib/router";
 import { t } from "../../lib/text";
-import { Fix } from "../../parts/explanation";
+import { Fix } from "../../parts/cause";
 import { ObjectLink } from "../../parts/object-link";
 import { Reason } from "../../parts/reasons";
 import { HealthBadge } from "../../ui/health";
