@@ -48,7 +48,7 @@ def test_upstream_s_flags_are_only_in_the_long_help_of_up(capsys: pytest.Capture
     short = capsys.readouterr().out
     assert kajitori("up", "--help-all") == 0
     long = capsys.readouterr().out
-    assert len(short.splitlines()) <= 58
+    assert len(short.splitlines()) <= 60
     for flag in ("--oidc-issuer-url", "--node-eviction-rate", "--conntrack-min"):
         assert (flag in short, flag in long) == (False, True)
 

@@ -18,6 +18,7 @@ from kajitori.api.kinds import certificates, core, dynamic_resources, rbac
 from kajitori.api.kinds.pod_groups import POD_GROUP
 from kajitori.api.kinds.snapshot_definitions import definitions as snapshot_definitions
 from kajitori.api.registry import Registry
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN, default_issuer
 from kajitori.apiserver.admission.default_plugins import default_plugins
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.plugin import Plugin
@@ -92,7 +93,7 @@ log = logging.getLogger(__name__)
 
 _CSR = certificates.CERTIFICATE_SIGNING_REQUEST
 _CLAIM, _TEMPLATE = dynamic_resources.RESOURCE_CLAIM, dynamic_resources.RESOURCE_CLAIM_TEMPLATE
-CLUSTER_ISSUER = "https://kubernetes.default.svc.cluster.local"
+CLUSTER_ISSUER = default_issuer(CLUSTER_DOMAIN)
 
 
 class Simulation(SimulatedStreams, Measuring, Protocol):

@@ -4,6 +4,7 @@ start."""
 import socket
 from pathlib import Path
 
+from kajitori.api.values.cluster_domain import api_server_name
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.authn.rotation import CAS, settle
 from kajitori.cli.interface import CommandError
@@ -18,13 +19,7 @@ from kajitori.datadir.sandbox import HOST_ADDRESS, this_sandbox
 from kajitori.etcd.certificates import ensure_certificates
 from kajitori.kit.addresses import with_port
 
-SERVICE_NAMES = (
-    "kubernetes",
-    "kubernetes.default",
-    "kubernetes.default.svc",
-    "kubernetes.default.svc.cluster.local",
-    "localhost",
-)
+SERVICE_NAMES = ("kubernetes", "kubernetes.default", "kubernetes.default.svc")
 LOOPBACK = ("127.0.0.1", "::1")
 
 SUPERUSER = "super-admin"
@@ -74,6 +69,8 @@ def forget_cas(layout: Layout) -> None:
 def alternative_names(record: ClusterRecord) -> tuple[str, ...]:
     """All names and addresses by which clients reach the API server."""
     own = (
+        api_server_name(record.cluster_domain),
+        "localhost",
         cluster_network(record).service_ip,
         *LOOPBACK,
         record.api_address,

@@ -20,7 +20,9 @@ from kajitori.datadir.volume_format import MANAGED_VOLUMES, PLAIN_VOLUMES, volum
 from kajitori.kit.durability import open_directory
 from kajitori.kit.files import replace_file
 
-FORMAT = MANAGED_VOLUMES
+OTHER_NETWORK = 3
+"""The cluster has another domain or CNI plugin. Earlier versions would start it with their own."""
+FORMAT = OTHER_NETWORK
 """The highest format that this version reads. A change that the previous version would misread adds one."""
 
 Moves = dict[str, list[list[str]]]
@@ -104,6 +106,11 @@ class ClusterRecord(ClusterOptions):
     def has_switch(self) -> bool:
         """Whether the nodes reach the API through an API load balancer, because there may be several API servers."""
         return self.role.has_joined or (self.store == ETCD and self.nodes > 0)
+
+    @property
+    def has_pod_network(self) -> bool:
+        """Whether the built-in pod network is used, and not the CNI plugin that the machine has."""
+        return "cni" not in self.disable
 
     @property
     def node_numbers(self) -> tuple[int, ...]:
@@ -215,9 +222,15 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
     )
 
 
+def _format(record: ClusterRecord, of_volumes: int) -> int:
+    is_usual = record.has_pod_network and record.cluster_domain == ClusterRecord().cluster_domain
+    return of_volumes if is_usual else OTHER_NETWORK
+
+
 def encode_record(layout: Layout, record: ClusterRecord, restore: Moves | None = None) -> bytes:
     """The record's file, with the format that the data directory has now. Raises OSError."""
-    state = {"format": volume_format(layout.volumes)} if restore is None else {"format": FORMAT, "restore": restore}
+    volumes = volume_format(layout.volumes) if restore is None else MANAGED_VOLUMES
+    state = {"format": _format(record, volumes)} | ({} if restore is None else {"restore": restore})
     return json.dumps(dataclasses.asdict(record) | state, indent=2).encode()
 
 
@@ -234,7 +247,7 @@ def update_format(layout: Layout) -> None:
             record = require_record(layout)
         except CommandError as error:
             raise OSError(str(error)) from error
-        if record.format != volume_format(layout.volumes):
+        if record.format != _format(record, volume_format(layout.volumes)):
             replace_file(layout.record, encode_record(layout, record), durable=True)
 
 

@@ -82,9 +82,10 @@ def _etcd(data_dir: Path) -> list[Finding]:
     return [_program("etcd", ("etcd", "--version"), ETCD_MIN, "etcd-server")]
 
 
-def reject_missing(data_dir: Path) -> None:
+def reject_missing(data_dir: Path, *, needs_cni: bool = True) -> None:
     """Raises CommandError when something keeps nodes from running here."""
-    if bad := [finding for finding in node_findings(data_dir, only_fatal=True) if finding.fatal]:
+    fatal = (finding for finding in node_findings(data_dir, only_fatal=True) if finding.fatal)
+    if bad := [finding for finding in fatal if needs_cni or finding.name != "CNI plugins"]:
         lines = "\n".join(f"  {finding.name}: {finding.found}; {finding.remedy}" for finding in bad)
         raise CommandError(f"this host cannot run nodes yet (see `kajitori doctor`):\n{lines}")
 

@@ -7,6 +7,7 @@ from enum import StrEnum
 from pathlib import Path
 
 from kajitori.api.objects.pods import CRITICAL_PRIORITY
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.kit.version import VERSION
 from kajitori.kubelet.runtime.cgroup_names import slice_of
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
@@ -42,7 +43,7 @@ class KubeletConfig:
     healthz_port: int = 10248
     """The port where /healthz responds without TLS; 0 for none."""
     cluster_dns: tuple[str, ...] = ("10.96.0.10",)
-    cluster_domain: str = "cluster.local"
+    cluster_domain: str = CLUSTER_DOMAIN
     resolv_conf: Path | None = Path("/etc/resolv.conf")
     """The file with the node's own resolver settings, for pods that want them; None for none."""
     max_pods: int = 110

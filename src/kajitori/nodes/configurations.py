@@ -38,12 +38,13 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         node_name=node,
         node_ips=record.node_addresses(node),
         root_dir=layout.node(node).root / "kubelet",
-        containerd=containerd_config(layout, node),
+        containerd=containerd_config(layout, node, has_pod_network=record.has_pod_network),
         serving_certificate=stem.with_name(f"{stem.name}.crt"),
         serving_key=stem.with_name(f"{stem.name}.key"),
         client_ca=layout.pki / "ca.crt",
         listen_address=record.node_address(node),
         cluster_dns=(cluster_network(record).dns_ip,),
+        cluster_domain=record.cluster_domain,
         system_logs=SYSTEM_LOGS if is_first else layout.node(node).root / "log",
         root_links=STANDARD_ROOT if is_first else None,
         cdi_dir=CDI_DIR if is_first else layout.node(node).runtime / "cdi",
@@ -90,6 +91,7 @@ def ingress_config(layout: Layout, record: ClusterRecord, node: str) -> IngressC
         status_addresses=() if record.role.has_joined else record.node_addresses(node),
         is_outside=True,
         node_name=node,
+        cluster_domain=record.cluster_domain,
         reads_all_certificates=not record.role.has_joined,
     )
 

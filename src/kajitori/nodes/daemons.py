@@ -8,14 +8,17 @@ from kajitori.host.doctor import CNI_FOLDERS, cni_folder
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.envoy.process.pid_record import read_record
 
+STANDARD_CNI_CONFIG, STANDARD_CNI_BIN = Path("/etc/cni/net.d"), Path("/opt/cni/bin")
+"""Where the installers of CNI plugins put their files."""
 
-def containerd_config(layout: Layout, node: str) -> ContainerdConfig:
+
+def containerd_config(layout: Layout, node: str, *, has_pod_network: bool = True) -> ContainerdConfig:
     paths = layout.node(node)
     return ContainerdConfig(
         root=paths.root / "containerd",
         state=paths.runtime,
-        cni_conf_dir=paths.root / "cni",
-        cni_bin_dir=cni_folder() or CNI_FOLDERS[0],
+        cni_conf_dir=paths.root / "cni" if has_pod_network else STANDARD_CNI_CONFIG,
+        cni_bin_dir=(cni_folder() or CNI_FOLDERS[0]) if has_pod_network else STANDARD_CNI_BIN,
         has_cgroups=has_cgroups(),
     )
 

@@ -13,6 +13,7 @@ from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.kit.version import VERSION
 
@@ -86,7 +87,7 @@ class JoiningFacts:
     node_network: str
     """The range of the first machine's nodes."""
     dns_ip: str
-    cluster_domain: str = "cluster.local"
+    cluster_domain: str = CLUSTER_DOMAIN
 
 
 def joining(facts: JoiningFacts) -> Iterator[tuple[Resource, Object]]:

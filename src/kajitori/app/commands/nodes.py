@@ -24,6 +24,7 @@ from kajitori.datadir.cluster_network import cluster_network
 from kajitori.datadir.failure import last_words, one_line
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running, supervisor_of
+from kajitori.datadir.network_options import reject_further_nodes
 from kajitori.datadir.record import ClusterRecord, require_record, require_server, write_record
 from kajitori.etcd.member_removal import forget
 from kajitori.host.doctor import reject_missing
@@ -63,6 +64,7 @@ def remove_node(data_dir: Path, name: str, *, force: bool) -> None:
 def change_nodes(layout: Layout, before: ClusterRecord, after: ClusterRecord, *, force: bool = False) -> None:
     """Change the running cluster from `before` to `after`. Raises CommandError."""
     _reject_what_cannot_change(layout, before, after)
+    reject_further_nodes(after)
     with _alone(layout):
         for name in sorted(set(before.node_names) - set(after.node_names), reverse=True):
             _take(layout, before, name, force=force)

@@ -13,6 +13,7 @@ from kajitori.datadir import data_dir
 from kajitori.datadir.cluster_network import cluster_network, reject_missing_family, reject_wrong_network
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running, reject_taken_host
+from kajitori.datadir.network_options import reject_changes, reject_further_nodes
 from kajitori.datadir.record import ETCD, ClusterRecord, read_record
 from kajitori.etcd.member import program
 from kajitori.host.doctor import reject_missing
@@ -48,11 +49,16 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
     if record.apiserver:
         from kajitori.app.settings.apiserver import read_settings
 
-        read_settings(placed(layout, record.apiserver))
+        read_settings(placed(layout, record.apiserver), record.cluster_domain)
     if record.controllers:
         from kajitori.app.settings.controllers import read_settings as read_controllers_settings
 
         read_controllers_settings(record.controllers, cluster_network(record).pod_cidrs)
+    if record.nodes and not record.has_pod_network:
+        from kajitori.nodes.daemons import STANDARD_CNI_BIN, STANDARD_CNI_CONFIG
+
+        if not any(STANDARD_CNI_CONFIG.glob("*")):
+            warn(f"the node stays NotReady until a CNI plugin is in {STANDARD_CNI_BIN} and {STANDARD_CNI_CONFIG}")
     if record.proxy:
         from kajitori.nodes.proxy_settings import read_settings as read_proxy_settings
 
@@ -65,7 +71,7 @@ def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool
     from kajitori.nodes.configurations import kubelet_config
 
     file = kubelet_settings_file(layout, record)
-    settings = read_settings(file, in_use=in_use)
+    settings = read_settings(file, in_use=in_use, domain=record.cluster_domain)
     reject_impossible(file, settings, read_machine(Path("/")), kubelet_config(layout, record, record.node_names[0]))
     if warning := settings.warning(file):
         warn(warning)
@@ -84,6 +90,9 @@ def check_start(layout: Layout, record: ClusterRecord) -> None:
             f"the cluster in {layout.root} keeps its objects in {before.store}, not in {record.store}: "
             f"use `--store {before.store}`, or another --data-dir"
         )
+    if before and data_dir.has_run(layout):
+        reject_changes(before, record)
+    reject_further_nodes(record)
     if record.nodes:
         reject_wrong_network(before if data_dir.has_run(layout) else None, record)
     check_host(layout, record)
@@ -109,7 +118,7 @@ def check_host(layout: Layout, record: ClusterRecord) -> None:
                 "real nodes need root (containers, network namespaces, nftables): "
                 "run `sudo kajitori up`, or only the control plane with `kajitori up --nodes 0`"
             )
-        reject_missing(layout.root)
+        reject_missing(layout.root, needs_cni=record.has_pod_network)
         data_dir.reject_unmountable(layout)
     if record.runs_etcd:
         program()

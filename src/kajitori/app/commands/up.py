@@ -21,6 +21,7 @@ from kajitori.datadir import data_dir, restore_commit
 from kajitori.datadir.failure import about_file
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running
+from kajitori.datadir.network_options import checked_domain
 from kajitori.datadir.record import ETCD, ClusterRecord, Role, require_record, write_record
 from kajitori.datadir.sandbox import this_sandbox
 from kajitori.etcd.member import member_address, member_name, peer_url, permit_birth
@@ -132,6 +133,8 @@ def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:
     given |= {name: renewed(getattr(before, name), given.get(name, ())) for name in FLAG_FIELDS}
     if "simulated_nodes" in given:
         given |= _simulated(given["simulated_nodes"])
+    if "cluster_domain" in given:
+        given["cluster_domain"] = checked_domain(given["cluster_domain"])
     nodes = given.pop("nodes", None)
     after = replace(before, **given)
     return after if nodes is None else after.with_nodes(nodes)

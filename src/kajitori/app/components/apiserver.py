@@ -62,7 +62,7 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
     arguments = options_of(layout, record.apiserver, options.apiserver)
     upgrade_audit_policy(layout)
     clock = SystemClock()
-    began_s, settings = clock.now(), read_settings(arguments)
+    began_s, settings = clock.now(), read_settings(arguments, record.cluster_domain)
     where, maintenance, links = _where(layout, record, options), None, None
     try:
         if (worker := this_worker()) is None:
@@ -152,6 +152,7 @@ def _joining(record: ClusterRecord, ca: bytes) -> JoiningFacts | None:
         service_cidr=",".join(network.service_cidrs),
         node_network=",".join(network.node_cidrs),
         dns_ip=network.dns_ip,
+        cluster_domain=record.cluster_domain,
     )
 
 

@@ -145,12 +145,12 @@ class _Node:
             cache,
             self._clock,
             furnish=self._take_over_images,
-            guard=self._policies.admit,
+            guard=self._policies.admit if self._record.has_pod_network else None,
             copy_image=elsewhere.copy,
             around_pull=self._around_pull(config.containerd),
             volumes_changed=partial(update_format, self._layout),
         )
-        self._waited.append(_node_ready(cache, self._name, self._clock.now()))
+        self._waited.append(_node_ready(cache, self._name, self._clock.now(), self._record.has_pod_network))
         services = [cache.run(), kubelet.run(), *self._network()]
         if self._record.role.has_joined:
             services += [
@@ -220,12 +220,13 @@ class _Node:
         services = [
             keep("the Node's condition", self._condition.run),
             keep("the nftables watch", kernel.run),
-            keep("the pod network", pods.run),
+            keep("the pod network", pods.run if self._record.has_pod_network else pods.prepare_host),
             keep("routes to other nodes", routes.run),
             keep("the machine IP watch", machine.run),
             keep("the cluster's network interfaces", links.run),
-            keep("network policies", self._policies.run),
         ]
+        if self._record.has_pod_network:
+            services.append(keep("network policies", self._policies.run))
         if self._number == 1:
             reach = Reachability(self._name, network, cache, clock, self._components.failing, self._condition.changed)
             services.append(keep("the reachability check", reach.run))
@@ -235,7 +236,8 @@ class _Node:
             addresses = network.gateways if network.machine_ip else network.node_ips(self._number)
             own = self._client(DNS)
             own_cache = Cache(own, clock)
-            zone = ZoneConfig(dns_ips=network.dns_ips, cluster_ranges=(*network.service_cidrs, *network.pod_cidrs))
+            ranges = (*network.service_cidrs, *network.pod_cidrs)
+            zone = ZoneConfig(self._record.cluster_domain, network.dns_ips, ranges)
             # Other nodes have their own loopback, so they send requests for the host's resolver there to the first
             # node.
             first = "" if self._number == 1 else network.gateway
@@ -310,13 +312,14 @@ async def _announce(server: DnsServer, announcer: Announcer) -> None:
     await announcer.run(server.port)
 
 
-async def _node_ready(cache: Cache, name: str, since_s: float) -> None:
-    """Return when the Node is Ready according to a heartbeat of this run, not of an earlier one."""
+async def _node_ready(cache: Cache, name: str, since_s: float, has_pod_network: bool) -> None:
+    """Return when the Node is Ready according to a heartbeat of this run, not of an earlier one. Without a pod
+    network any heartbeat counts: the user installs a CNI plugin afterwards."""
     nodes, ready = cache.informer(NODE, field_selector=f"metadata.name={name}"), asyncio.Event()
 
     def on_change(_kind: WatchEventType, node: Object, _old: Object | None) -> None:
         condition = condition_of(node, "Ready")
-        if condition and condition["status"] == "True":
+        if condition and (condition["status"] == "True" or not has_pod_network):
             heartbeat = condition.get("lastHeartbeatTime")
             if heartbeat and parse_timestamp(heartbeat) >= int(since_s):
                 ready.set()

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN, default_issuer
 from kajitori.apiserver.admission.plugin_settings import PluginSettings, read_plugin_settings, reject_unconfigured
 from kajitori.apiserver.audit.log_file import Rotation
 from kajitori.apiserver.audit.policy import read_policy
@@ -91,17 +92,17 @@ class ServerSettings:
         )
 
 
-def read_settings(arguments: Sequence[str]) -> ServerSettings:
+def read_settings(arguments: Sequence[str], domain: str = CLUSTER_DOMAIN) -> ServerSettings:
     """Read all options. Raises CommandError: one line with the option or the file, the place in it, and the remedy."""
     try:
-        settings = _settings(Flags(arguments))
+        settings = _settings(Flags(arguments), domain)
         return replace(settings, server=replace(settings.server, flags=tuple(arguments)))
     except BadConfiguration as error:
         raise CommandError(str(error)) from error
 
 
-def _settings(flags: Flags) -> ServerSettings:
-    issuers = tuple(flags.all("service-account-issuer")) or (CLUSTER_ISSUER,)
+def _settings(flags: Flags, domain: str) -> ServerSettings:
+    issuers = tuple(flags.all("service-account-issuer")) or (default_issuer(domain),)
     signing = flags.path("service-account-signing-key-file")
     encryption = flags.path("encryption-provider-config")
     if encryption is not None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.values.quantity import parse, value
 from kajitori.app.settings.kubelet_fields import IGNORED_SIGNALS, RESERVABLE
 from kajitori.app.settings.kubelet_table import DEFAULTS, FIELDS, SETTINGS, ZERO_COUNTS
@@ -20,7 +21,6 @@ from kajitori.kubelet.config import KubeletConfig, Verification
 from kajitori.kubelet.devices.cpu_topology import format_cpus, read_topology
 from kajitori.kubelet.node.document import allocatable, capacity
 from kajitori.kubelet.node.machine import Machine
-from kajitori.network.dns.zone_config import CLUSTER_DOMAIN
 
 KIND, GROUP, VERSIONS = "KubeletConfiguration", "kubelet.config.k8s.io", ("v1beta1",)
 
@@ -40,12 +40,12 @@ class KubeletSettings:
         return replace(config, **self.fields)
 
 
-def read_settings(path: str, *, in_use: bool = False) -> KubeletSettings:
+def read_settings(path: str, *, in_use: bool = False, domain: str = CLUSTER_DOMAIN) -> KubeletSettings:
     """Read the file; an empty path means that there is none. `in_use` is that of `Section`. Raises CommandError."""
     if not path:
         return KubeletSettings()
     try:
-        return _settings(replace(Section.load(Path(path), KIND, GROUP, VERSIONS, lenient=True), in_use=in_use))
+        return _settings(replace(Section.load(Path(path), KIND, GROUP, VERSIONS, lenient=True), in_use=in_use), domain)
     except BadConfiguration as error:
         raise CommandError(str(error)) from error
 
@@ -64,7 +64,7 @@ def reject_impossible(path: str, settings: KubeletSettings, machine: Machine, co
             )
 
 
-def _settings(top: Section) -> KubeletSettings:
+def _settings(top: Section, domain: str) -> KubeletSettings:
     found: dict[str, Any] = {}
     idle = []
     for name, said in top.fields.items():
@@ -87,7 +87,7 @@ def _settings(top: Section) -> KubeletSettings:
     if "heartbeat_s" in found:
         # upstream does the same, for files from before both fields existed
         found.setdefault("status_every_s", found["heartbeat_s"])
-    return KubeletSettings(found, (*idle, *_partly_ignored(top)))
+    return KubeletSettings(found, (*idle, *_partly_ignored(top, domain)))
 
 
 _EMPTY: tuple[Any, ...] = ("", "0s", 0, False, {}, [])
@@ -101,12 +101,12 @@ def _reject(top: Section, name: str, said: Any) -> None:
     top.newly_rejected(name, text)
 
 
-def _partly_ignored(top: Section) -> Iterator[str]:
+def _partly_ignored(top: Section, domain: str) -> Iterator[str]:
     for name in ("evictionHard", "evictionSoft", "evictionMinimumReclaim"):
         signals = top.section(name).fields if top.fields.get(name) else ()
         yield from (f"{name}.{signal}" for signal in IGNORED_SIGNALS if signal in signals)
-    if (domain := top.fields.get("clusterDomain")) and domain.rstrip(".") != CLUSTER_DOMAIN:
-        yield f"clusterDomain (pods get it, but the built-in DNS server serves only {CLUSTER_DOMAIN})"
+    if (given := top.fields.get("clusterDomain")) and given.rstrip(".").lower() != domain:
+        yield f"clusterDomain (pods get it, but the built-in DNS server serves only {domain})"
 
 
 def _check_together(top: Section, found: Mapping[str, Any]) -> None:

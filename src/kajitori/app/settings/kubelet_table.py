@@ -101,7 +101,12 @@ FIELDS: dict[str, Entry] = {
     ),
     **implemented("see [cgroups](#cgroups); swap needs cgroup v2", "cgroupDriver", "memorySwap"),
     **implemented("see [exclusive CPUs](devices.md#exclusive-cpus)", "cpuManagerPolicy", "reservedSystemCPUs"),
-    **implemented("the built-in DNS server serves only `cluster.local`", "clusterDNS", "clusterDomain", "resolvConf"),
+    **implemented(
+        "the built-in DNS server serves only the domain of `--cluster-domain`",
+        "clusterDNS",
+        "clusterDomain",
+        "resolvConf",
+    ),
     **implemented("without either field, several pulls run at once", "serializeImagePulls", "maxParallelImagePulls"),
 }
 FIELDS |= {

@@ -12,7 +12,7 @@ from kajitori.cli.options.option import Kind, Option
 
 T = TypeVar("T")
 
-DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy")
+DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy", "cni")
 STORES = ("sqlite", "etcd", "memory")
 LOG_LEVELS = ("debug", "info", "warning", "error")
 NODE_NETWORK = "10.89.0.0/24"
@@ -133,6 +133,13 @@ class ClusterOptions:
         section=NETWORK,
         metavar="CIDR,...",
         alias="node-cidr",
+    )
+    cluster_domain: str = _option(
+        "cluster.local",
+        Scope.SERVER,
+        "DNS domain of Services and pods. Only for a new cluster.",
+        section=NETWORK,
+        metavar="DOMAIN",
     )
     tunnel: str = _option(
         "auto",

@@ -10,6 +10,7 @@ import dns.name
 import dns.rcode
 import dns.rdatatype
 
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.network.dns.answers import Name, RdataType
 from kajitori.network.dns.corefile import Directive
 
@@ -31,6 +32,7 @@ class Line:
     """Reports a part of the directive that is ignored while the rest applies."""
     block_zones: Zones = ()
     """All zones of a server block, which is read once for each of them."""
+    cluster_domain: str = CLUSTER_DOMAIN
 
     def has_file(self, path: str) -> bool:
         return path.rpartition("/")[2] in self.files

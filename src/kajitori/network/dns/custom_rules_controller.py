@@ -22,7 +22,9 @@ _MESSAGE_MAX = 960
 
 
 class CustomRulesController:
-    def __init__(self, client: Client, cache: Cache, clock: Clock, changed: Callable[["CustomRules"], None]) -> None:
+    def __init__(
+        self, client: Client, cache: Cache, clock: Clock, changed: Callable[["CustomRules"], None], domain: str
+    ) -> None:
         self._maps = {
             name: cache.informer(CONFIG_MAP, namespace=NAMESPACE, field_selector=f"metadata.name={name}")
             for name in NAMES
@@ -30,6 +32,7 @@ class CustomRulesController:
         self._found: dict[str, Object] = {}
         self._events = EventRecorder(client, clock, "kajitori-dns")
         self._changed = changed
+        self._domain = domain
 
     async def begin(self) -> Callable[[], None]:
         """Returns once the rules are in effect, with a function that ends the subscription."""
@@ -50,7 +53,9 @@ class CustomRulesController:
             self._found.pop(name, None)
         else:
             self._found[name] = found
-        custom_rules = read_custom_rules({each: held.get("data") or {} for each, held in self._found.items()})
+        custom_rules = read_custom_rules(
+            {each: held.get("data") or {} for each, held in self._found.items()}, self._domain
+        )
         self._changed(custom_rules)
         for closes, reason in ((True, "RulesRejected"), (False, "RulesIgnored")):
             texts = [each.text for each in custom_rules.problems if each.source == name and each.closes == closes]

@@ -14,6 +14,7 @@ from typing import Any
 
 import orjson
 
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.network.dns.answers import Name
 from kajitori.network.dns.arguments import ROOT, Zones, read_name, read_zones, split_port
 from kajitori.network.dns.config_maps import COREDNS, CUSTOM, KUBE_DNS
@@ -29,13 +30,13 @@ _IMPORTED_MAX, _IMPORT_DEPTH_MAX = 1000, 8
 """Limits on the directives that imports add to one key, and on their nesting; beyond them the key is invalid."""
 
 
-def read_custom_rules(maps: Mapping[str, Mapping[str, str]]) -> CustomRules:
+def read_custom_rules(maps: Mapping[str, Mapping[str, str]], domain: str = CLUSTER_DOMAIN) -> CustomRules:
     """Reads the rules from the ConfigMaps' data, by the names above."""
     zones: dict[Name, ZoneRules] = {ROOT: ZoneRules()}
     problems: list[Problem] = []
     uses_host_resolvers = True
     for name, read in ((COREDNS, _Reading.corefile), (KUBE_DNS, _Reading.kube_dns), (CUSTOM, _Reading.custom)):
-        reading = _Reading(name, maps.get(name) or {}, zones)
+        reading = _Reading(name, maps.get(name) or {}, zones, domain)
         read(reading)
         zones = reading.merged()
         problems += reading.problems
@@ -46,11 +47,12 @@ def read_custom_rules(maps: Mapping[str, Mapping[str, str]]) -> CustomRules:
 class _Reading:
     """Adds one ConfigMap to the rules of the earlier ones."""
 
-    def __init__(self, source: str, data: Mapping[str, str], earlier: Mapping[Name, ZoneRules]) -> None:
+    def __init__(self, source: str, data: Mapping[str, str], earlier: Mapping[Name, ZoneRules], domain: str) -> None:
         self.problems: list[Problem] = []
         self.served: set[Name] = set()
         """The zones for which this ConfigMap has a server block."""
         self._source = source
+        self._domain = domain
         self._data = data
         self._earlier = earlier
         self._zones = {zone: replace(rules, forwards=()) for zone, rules in earlier.items()}
@@ -120,7 +122,12 @@ class _Reading:
     def _apply(self, key: str, zone: Name, directives: Iterable[Directive], block_zones: Zones = ()) -> None:
         rules = self._zones.get(zone, ZoneRules(zone))
         self._zones[zone] = with_directives(
-            rules, directives, self._data, lambda text, closes: self._report(f"{key}, {text}", closes), block_zones
+            rules,
+            directives,
+            self._data,
+            lambda text, closes: self._report(f"{key}, {text}", closes),
+            block_zones,
+            self._domain,
         )
 
     def _parsed(self, key: str, *, has_blocks: bool) -> Sequence[Directive]:

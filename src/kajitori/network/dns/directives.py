@@ -20,7 +20,6 @@ from kajitori.network.dns.query_log import CLASSES, SHORTCUTS, LogRule
 from kajitori.network.dns.reverse import is_reverse
 from kajitori.network.dns.rewrites import read_rewrite, rewrite_words
 from kajitori.network.dns.templates import read_template
-from kajitori.network.dns.zone_config import CLUSTER_DOMAIN
 from kajitori.network.dns.zone_files import read_file
 
 Report = Callable[[str, bool], None]
@@ -39,21 +38,32 @@ def restricts(text: str) -> bool:
 
 
 def with_directives(
-    rules: ZoneRules, directives: Iterable[Directive], files: Mapping[str, str], report: Report, block_zones: Zones = ()
+    rules: ZoneRules,
+    directives: Iterable[Directive],
+    files: Mapping[str, str],
+    report: Report,
+    block_zones: Zones,
+    domain: str,
 ) -> ZoneRules:
     """The rules with these directives added."""
     for directive in directives:
-        rules = _with_directive(replace(rules, is_empty=False), directive, files, report, block_zones)
+        rules = _with_directive(replace(rules, is_empty=False), directive, files, report, block_zones, domain)
     return rules
 
 
 def _with_directive(
-    rules: ZoneRules, directive: Directive, files: Mapping[str, str], report: Report, block_zones: Zones
+    rules: ZoneRules, directive: Directive, files: Mapping[str, str], report: Report, block_zones: Zones, domain: str
 ) -> ZoneRules:
     name, *words = directive.words
     place = f"line {directive.line}: {name}"
     line = Line(
-        words, directive.children, rules.zone, files, lambda text: report(f"{place}: {text}", False), block_zones
+        words,
+        directive.children,
+        rules.zone,
+        files,
+        lambda text: report(f"{place}: {text}", False),
+        block_zones,
+        domain,
     )
     plugin = "forward" if name == "proxy" else name
     try:
@@ -152,10 +162,10 @@ def _cache(rules: ZoneRules, line: Line) -> ZoneRules:
 
 def _kubernetes(rules: ZoneRules, line: Line) -> ZoneRules:
     """kubernetes [ZONES...] { ttl SECONDS | pods MODE | fallthrough [ZONES...] }"""
-    domain = read_name(CLUSTER_DOMAIN)
+    domain = line.cluster_domain
     for zone in line.zones(line.words):
-        if not is_reverse(zone) and not within(domain, [zone]):
-            line.warn(f"the zone {zone} is ignored: the cluster domain is {CLUSTER_DOMAIN}; use `rewrite name suffix`")
+        if not is_reverse(zone) and not within(read_name(domain), [zone]):
+            line.warn(f"the zone {zone} is ignored: the cluster domain is {domain}; use `rewrite name suffix`")
     for option, *rest in (child.words for child in line.children):
         if option == "ttl":
             if (ttl_s := read_number(rest[0])) > _CLUSTER_TTL_MAX_S:

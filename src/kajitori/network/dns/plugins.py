@@ -32,7 +32,7 @@ PLUGINS: dict[str, Entry] = {
     **implemented("entries in the block or in a file", "hosts", *_of("hosts", "ttl fallthrough no_reverse reload")),
     **implemented("snippets, and keys of the same ConfigMap", "import"),
     **implemented(
-        "`cluster.local` and the reverse zones; `pods` is always `insecure`, and other modes are reported",
+        "the cluster domain and the reverse zones; `pods` is always `insecure`, and other modes are reported",
         "kubernetes",
         *_of("kubernetes", "ttl pods fallthrough upstream"),
     ),

@@ -69,7 +69,7 @@ class DnsServer:
         self._config = config
         self._clock = clock
         self._directory = CacheDirectory(cache, own[1].informer(NAMESPACE) if own else None)
-        self._custom_rules = CustomRulesController(*own, clock, self._customize) if own else None
+        self._custom_rules = CustomRulesController(*own, clock, self._customize, config.zone.domain) if own else None
         self._upstream = Upstream(config.upstream, clock, config.resolvers)
         self._metrics = DnsMetrics()
         self.answering: Answering | None = None

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-CLUSTER_DOMAIN = "cluster.local"
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ from kajitori.api.kinds.core import CONFIG_MAP, SECRET, SERVICE
 from kajitori.api.kinds.networking import DEFAULT_CERTIFICATE, INGRESS, INGRESS_CLASS
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.resource import Resource
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client
@@ -71,6 +72,7 @@ class IngressConfig:
     is_outside: bool = False
     """Write instead the addresses under which other machines reach this one, if there are any."""
     node_name: str = "kajitori"
+    cluster_domain: str = CLUSTER_DOMAIN
     reads_all_certificates: bool = True
     """Whether the identity may watch all certificates at once, and not only each one that an Ingress names."""
     interval_s: float = 0.02
@@ -331,11 +333,19 @@ class IngressController:
     def _lookup(self) -> Lookup:
         secrets, config_map = self._secrets, self._config_maps.get
         return Lookup(
-            self._services.get, self._addresses_of, secrets.get, secrets.why_missing, self._certificates, config_map
+            self._services.get,
+            self._addresses_of,
+            secrets.get,
+            secrets.why_missing,
+            self._certificates,
+            config_map,
+            self._config.cluster_domain,
         )
 
     def _compile_streams(self) -> Streams:
-        return self._streams.compile(self._services.list, self._services.get, self._addresses_of)
+        return self._streams.compile(
+            self._services.list, self._services.get, self._addresses_of, self._config.cluster_domain
+        )
 
     def _addresses_of(self, key: ObjectKey) -> Iterable[Object]:
         return self._slices.of(key) if key.namespace else self._resolver.addresses_of(key.name)

@@ -34,7 +34,7 @@ def plan_host(
     """`offers` are those of `Readings.for_host`. Without `may_pass`, no Ingress asks for TLS passthrough."""
     routing = route([Reading(tuple(rules)) for _, rules in offers], only=name)
     own = [Reading(tuple(known.by_host.get(name, ()))) for known, _ in offers if may_pass and not known.is_rejected]
-    passed, notices = passed_hosts(own, lambda rule: target_of(rule, lookup.service))
+    passed, notices = passed_hosts(own, lambda rule: target_of(rule, lookup.service, lookup.cluster_domain))
     notices += routing.notices
     notices += [Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {_LONELY}") for rule in routing.lonely]
     clients = [one for rule in routing.rules if (one := rule.settings.client_auth) and one.ca]

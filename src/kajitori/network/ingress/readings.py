@@ -140,7 +140,7 @@ def _unreadable(ingress: Object) -> Reading:
 def _with_targets(ingress: Object, references: References) -> Reading:
     """Read the Ingress and find the Service behind each rule, which may have settings of its own."""
     reading, service_at = read_ingress(ingress, references.complete), references.service
-    notices = dict.fromkeys(reading.notices)
+    notices, domain = dict.fromkeys(reading.notices), references.cluster_domain
     for_traefik = traefik.is_for_traefik(ingress, class_of(ingress))
 
     def settled(rule: Rule) -> Rule:
@@ -154,7 +154,7 @@ def _with_targets(ingress: Object, references: References) -> Reading:
         if for_traefik and not settings.protocol:
             settings = replace(settings, protocol=traefik.implied_protocol(service, rule.backend.port))
         rule = replace(rule, settings=settings)
-        target = alone(lambda found: target_of(found, service_at), rule, lambda _: f"Service: {FAULT}")
+        target = alone(lambda found: target_of(found, service_at, domain), rule, lambda _: f"Service: {FAULT}")
         return replace(rule, target=target)
 
     rules, default = tuple(map(settled, reading.rules)), settled(reading.default) if reading.default else None
@@ -170,6 +170,6 @@ def alone(compute: Callable[[Any], T], subject: Any, instead: Callable[[Any], T]
         return instead(subject)
 
 
-def target_of(rule: Rule, service_at: ServiceAt) -> Upstream | str:
+def target_of(rule: Rule, service_at: ServiceAt, domain: str) -> Upstream | str:
     assert rule.backend is not None
-    return find_upstream(rule.backend, service_at, rule.settings)
+    return find_upstream(rule.backend, service_at, rule.settings, domain)

@@ -34,6 +34,7 @@ class References:
         self._namespace = namespace
         self._lookup = lookup
         self._listen = listen
+        self.cluster_domain = lookup.cluster_domain
         self.services: set[ObjectKey] = set()
         self.secrets: set[ObjectKey] = set()
         self.config_maps: set[ObjectKey] = set()
@@ -112,7 +113,7 @@ class References:
     def _auth_service(self, auth: ExternalAuth) -> Upstream:
         """On the node itself, only the Ingress's own ports can be asked."""
         protocol, host, port = auth.scheme.upper(), auth.host.rstrip("."), auth.port
-        if key := service_named(host):
+        if key := service_named(host, self.cluster_domain):
             return replace(found := self._in_cluster(key, port, protocol), name=f"auth/{found.name}", names_host=True)
         own_port = self._listen.https_port if protocol == "HTTPS" else self._listen.http_port
         if not host or is_own_machine(host):
@@ -130,7 +131,7 @@ class References:
         spec = (self.service(key) or {}).get("spec") or {}
         if spec.get("clusterIP") == "None":
             return Upstream(f"{key}/pods/{port}/{protocol}", "", port, protocol, "", key, fixed_port=port)
-        found = find_upstream(Backend(*key, str(port)), self.service, Settings(protocol=protocol))
+        found = find_upstream(Backend(*key, str(port)), self.service, Settings(protocol=protocol), self.cluster_domain)
         if isinstance(found, str):
             raise ValueError(found)
         return found

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import Object, ObjectKey, condition_is, key_of
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import Clock
 from kajitori.network.envoy.process.free_ports import listen_once
@@ -44,6 +45,7 @@ class StreamPorts:
         services: Callable[[], Iterable[Object]],
         service_at: Callable[[ObjectKey], Object | None],
         slices: Callable[[ObjectKey], Iterable[Object]],
+        domain: str = CLUSTER_DOMAIN,
     ) -> Streams:
         """Ports that are rejected here are to be tried again after `RETRY_S`."""
         maps = {protocol: found for protocol, key in CONFIG_MAPS.items() if (found := self.config_map(key))}
@@ -68,7 +70,7 @@ class StreamPorts:
                 return why
             return ""
 
-        streams = compile_streams(maps, service_at, slices, rejection, self._addresses)
+        streams = compile_streams(maps, service_at, slices, rejection, self._addresses, domain)
         self.opened = frozenset(streams.listeners)
         return streams
 

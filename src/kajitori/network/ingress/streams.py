@@ -13,6 +13,7 @@ from typing import Any
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.objects.machines import STREAM_PORTS
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.kit.numbers import unsigned
 from kajitori.network.envoy.resources.clusters import (
     Backend,
@@ -100,6 +101,7 @@ def compile_streams(
     slices: Callable[[ObjectKey], Iterable[Object]],
     rejection: Callable[[Stream], str],
     addresses: Sequence[str],
+    domain: str = CLUSTER_DOMAIN,
 ) -> Streams:
     """`config_maps` are those that exist, by protocol. `rejection` gives the reason why the node cannot open a port at
     these `addresses`, or ""."""
@@ -121,7 +123,7 @@ def compile_streams(
                 report(f"port {port} is ignored: another entry has the same number")
                 continue
             services.add(ObjectKey(stream.backend.namespace, stream.backend.service))
-            upstream = _upstream(stream, service_at)
+            upstream = _upstream(stream, service_at, domain)
             why = upstream if isinstance(upstream, str) else rejection(stream)
             if why or isinstance(upstream, str):
                 report(f"port {port} is not open: {why}")
@@ -138,8 +140,8 @@ def _by_number(entry: tuple[str, str]) -> tuple[int, str]:
     return unsigned(entry[0], 65_535) or 0, entry[0]
 
 
-def _upstream(stream: Stream, service_at: ServiceAt) -> Upstream | str:
-    found = find_upstream(stream.backend, service_at, Settings(protocol=stream.protocol))
+def _upstream(stream: Stream, service_at: ServiceAt, domain: str) -> Upstream | str:
+    found = find_upstream(stream.backend, service_at, Settings(protocol=stream.protocol), domain)
     if isinstance(found, str) or not stream.sends_proxy:
         return found
     return replace(found, name=f"{found.name}/PROXY", sends_proxy=True)

@@ -1,6 +1,7 @@
 """The conflist by which the runtime sets up a pod's network with the plugins bridge, host-local, portmap and, if it is
 installed, bandwidth."""
 
+import asyncio
 import json
 import logging
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -141,6 +142,12 @@ class PodNetwork:
             if self._kernel is not None:
                 subscriptions.callback(self._kernel.subscribe(self._changes.mark))
             await self._changes.follow(self._sync, _RETRY, self._failed)
+
+    async def prepare_host(self) -> None:
+        """Instead of `run`, for another CNI plugin: only the kernel settings and firewall rules that Services need."""
+        await open_firewall(self._config.network, None)
+        await apply_sysctls(self._config.tracking, self._config.network.families, self._config.sysctl_record)
+        await asyncio.Event().wait()
 
     def _failed(self, error: Exception) -> None:
         logger.warning("the pod network is not ready: %s; retrying", error)

@@ -90,6 +90,7 @@ def joined_record(
         nodes=1,
         port=facts.port,
         node_network=facts.node_network,
+        cluster_domain=facts.cluster_domain,
         controllers=(f"--cluster-cidr={facts.pod_cidr}",),
         apiserver=(f"--service-cluster-ip-range={facts.service_cidr}",),
         **options.given,

@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives import serialization
 
 from kajitori.api.errors import Forbidden, NotFound, StatusError, Unauthorized
 from kajitori.api.kinds.core import CONFIG_MAP
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.yaml_documents import load_yaml
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
@@ -21,6 +22,7 @@ from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import TransportSettings
 from kajitori.datadir.addresses import address_of
+from kajitori.datadir.network_options import checked_domain
 from kajitori.host.clock_skew import server_time_s
 from kajitori.kit.clock import Clock
 from kajitori.network.family import IPFamily, family_of
@@ -43,6 +45,7 @@ class ClusterFacts:
     service_cidr: str
     node_network: str
     """The range of the first machine's nodes."""
+    cluster_domain: str = CLUSTER_DOMAIN
 
     @property
     def family(self) -> IPFamily:
@@ -126,7 +129,8 @@ async def read_facts(client: Client, server: str) -> ClusterFacts:
     """The first request with the token. Raises CommandError."""
     try:
         data = (await client.get(CONFIG_MAP, FACTS, "kube-system"))["data"]
-        return ClusterFacts(int(data["port"]), data["podCIDR"], data["serviceCIDR"], data["nodeNetwork"])
+        domain = checked_domain(data.get("clusterDomain", CLUSTER_DOMAIN))
+        return ClusterFacts(int(data["port"]), data["podCIDR"], data["serviceCIDR"], data["nodeNetwork"], domain)
     except Unauthorized as error:
         raise CommandError(f"the token has expired or was deleted: {_NEW_LINE}") from error
     except Forbidden as error:

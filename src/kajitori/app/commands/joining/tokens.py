@@ -20,6 +20,7 @@ from kajitori.controllers.bootstrap_tokens import NAMESPACE, PREFIX, TYPE, expir
 from kajitori.credentials.administrator import ask
 from kajitori.datadir.addresses import reached_at
 from kajitori.datadir.layout import Layout
+from kajitori.datadir.network_options import reject_further_nodes
 from kajitori.datadir.record import ClusterRecord, require_server
 
 GROUP = "system:bootstrappers:kubeadm:default-node-token"
@@ -39,6 +40,7 @@ def create_token(data_dir: Path, ttl_s: float, *, control_plane: bool = False) -
     layout = Layout(data_dir)
     reject_sandboxed(layout)
     record = _server_record(layout)
+    reject_further_nodes(record, is_joining=True)
     token_id, token_secret = _random(6), _random(16)
     if control_plane:
         ttl_s = VALID_S

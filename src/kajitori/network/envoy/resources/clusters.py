@@ -8,6 +8,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.network.addresses import is_port
 from kajitori.network.envoy.resources.settings import BackendTls, Settings
 
@@ -97,7 +98,7 @@ class Upstream:
 
 
 def find_upstream(
-    backend: Backend, service_at: ServiceAt, settings: Settings | None = None, domain: str = "cluster.local"
+    backend: Backend, service_at: ServiceAt, settings: Settings | None = None, domain: str = CLUSTER_DOMAIN
 ) -> Upstream | str:
     """The Service port, or a sentence that says why there is none."""
     settings = settings or Settings()
@@ -176,7 +177,7 @@ def _follow(
     return f"Service {key} points to a cycle of ExternalName Services"
 
 
-def service_named(name: str, domain: str = "cluster.local") -> ObjectKey | None:
+def service_named(name: str, domain: str = CLUSTER_DOMAIN) -> ObjectKey | None:
     service, dot, rest = name.partition(".")
     namespace, _, suffix = rest.partition(".")
     return ObjectKey(namespace, service) if dot and suffix in ("svc", f"svc.{domain}") else None

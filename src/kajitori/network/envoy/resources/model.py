@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.network.envoy.resources.certificates import Certificate
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.notices import Notice
@@ -51,3 +52,5 @@ class Lookup:
     certificates: dict[ObjectKey, tuple[str, Certificate | str]] = field(default_factory=dict)
     """Certificates read before, with the resource version of the Secret: reading one takes half a millisecond."""
     config_map: Callable[[ObjectKey], Object | None] = lambda _: None
+    cluster_domain: str = CLUSTER_DOMAIN
+    """Names below it are those of Services."""
