@@ -10,6 +10,7 @@ TEST_PACKAGES="etcd-server:etcd buildah:buildah docker-registry:docker-registry 
     chromium:chromium nodejs:node npm:npm"
 VM_PACKAGES="python3-venv qemu-system-x86:qemu-system-x86_64 qemu-utils:qemu-img e2fsprogs:mke2fs openssh-client:ssh
     mmdebstrap:mmdebstrap debian-archive-keyring"
+WINE_PACKAGES="python3-venv iproute2:ip mmdebstrap:mmdebstrap debian-archive-keyring"
 
 # Where the machine's /etc and /usr are; tests point it at a directory.
 SYSTEM_ROOT=${SYSTEM_ROOT_FOR_PACKAGES:-}

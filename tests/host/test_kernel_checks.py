@@ -64,17 +64,6 @@ def test_br_netfilter_must_be_loadable(tmp_path: Path, monkeypatch: pytest.Monke
     assert kernel_checks.bridge_netfilter(tmp_path / "absent").fatal is not loads
 
 
-@pytest.mark.parametrize(("system", "advice"), [("darwin", "Lima"), ("win32", "WSL 2")])
-def test_other_systems_get_one_line_before_any_linux_import(system: str, advice: str) -> None:
-    program = (
-        "import socket, sys; del socket.TCP_KEEPIDLE; sys.modules.update(fcntl=None, resource=None, uvloop=None); "
-        f"sys.platform = {system!r}; import kajitori.__main__"
-    )
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
-    assert (done.returncode, done.stderr.count("\n")) == (1, 1)
-    assert advice in done.stderr
-
-
 def test_the_soft_limit_of_open_files_is_raised() -> None:
     program = (
         "from resource import *; from kajitori.host.open_files import *; _, hard = getrlimit(RLIMIT_NOFILE); "

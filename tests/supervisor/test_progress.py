@@ -6,7 +6,7 @@ import pytest
 
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
-from kajitori.host.user import User
+from kajitori.kit.system.users import User
 from kajitori.supervisor import progress
 
 WORKER = ClusterRecord(joined_as="shop", control_plane=False)

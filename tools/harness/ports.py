@@ -3,6 +3,7 @@
 import itertools
 import os
 import socket
+import sys
 
 PORTS = range(20_000, 30_000)
 """Below the NodePort range and the kernel's ephemeral ports, so that no client takes the port of a stopped server."""
@@ -15,9 +16,11 @@ _reservations: list[socket.socket] = []
 def free_port() -> int:
     """A port that is unused for TCP and UDP. No other caller gets it while it is among our latest reservations."""
     for port in itertools.islice(_candidates, len(PORTS)):
-        reservation = socket.socket(socket.AF_UNIX)
+        reservation = socket.socket(socket.AF_UNIX) if sys.platform == "linux" else socket.socket()
         try:
-            reservation.bind(f"\0kajitori-test-port-{port}")
+            reservation.bind(
+                f"\0kajitori-test-port-{port}" if sys.platform == "linux" else ("127.0.0.1", port - len(PORTS))
+            )
             for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
                 with socket.socket(type=kind) as probe:
                     probe.bind(("", port))

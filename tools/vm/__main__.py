@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
+from tools.harness.builds import BuildError
 from tools.vm import disks
 from tools.vm.disks import VmError
 from tools.vm.guest import Guest, has_kvm
@@ -90,7 +91,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         sys.exit(0 if _round(_options()) else 1)
-    except VmError as error:
+    except BuildError as error:
         sys.exit(f"run: {error}")
     except KeyboardInterrupt:
         sys.exit(130)

@@ -20,7 +20,7 @@ def objects_in(manifests: Manifests) -> Iterator[Object]:
     if isinstance(manifests, Mapping):
         yield from _of_document(dict(manifests))
     elif isinstance(manifests, Path):
-        yield from objects_in(_files_in(manifests)) if manifests.is_dir() else _of_text(manifests.read_text())
+        yield from objects_in(_files_in(manifests)) if manifests.is_dir() else _of_text(manifests.read_text("utf-8"))
     elif isinstance(manifests, str):
         yield from objects_in(Path(manifests)) if _is_path(manifests) else _of_text(manifests)
     else:

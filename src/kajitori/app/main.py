@@ -18,8 +18,12 @@ from kajitori.cli.interface import (
     UpOptions,
     WhyOptions,
 )
+from kajitori.host.linux_features import require_linux
 from kajitori.kit import shortcuts
 from kajitori.kit.interpreter import YOUNG_MAX
+from kajitori.kit.system.console import use_utf8
+from kajitori.kit.system.support import HAS_CONTAINERS
+from kajitori.kit.system.users import is_root
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
@@ -43,7 +47,7 @@ class Kajitori:
     """The `Application` that carries out the commands."""
 
     def up(self, options: UpOptions) -> None:
-        if sys.platform == "linux":
+        if HAS_CONTAINERS:
             from kajitori.app.commands.sandboxed import enter_for_up
 
             enter_for_up(options)
@@ -80,6 +84,7 @@ class Kajitori:
         return cluster_status(data_dir)
 
     def doctor(self, data_dir: Path) -> list[reports.Finding]:
+        require_linux("a real node")
         from kajitori.app.commands.doctor import findings
 
         return findings(data_dir)
@@ -101,6 +106,7 @@ class Kajitori:
         write_bundle(data_dir, archive)
 
     def join(self, options: JoinOptions) -> None:
+        require_linux("join")
         from kajitori.app.commands.joining.join import join
 
         join(options)
@@ -126,40 +132,45 @@ class Kajitori:
         return list_nodes(data_dir)
 
     def node_add(self, data_dir: Path) -> None:
+        require_linux("a real node")
         _enter_sandbox(data_dir)
         from kajitori.app.commands.nodes import add_node
 
         add_node(data_dir)
 
     def node_remove(self, data_dir: Path, name: str, *, force: bool) -> None:
+        require_linux("node remove")
         _enter_sandbox(data_dir)
         from kajitori.app.commands.nodes import remove_node
 
         remove_node(data_dir, name, force=force)
 
     def backup(self, data_dir: Path, archive: Path, *, volumes: bool) -> int:
+        require_linux("backup")
         _enter_sandbox(data_dir, start=True, writes=archive)
         from kajitori.backup.save import back_up
 
         return back_up(data_dir, archive, volumes=volumes)
 
     def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool, name: str = "") -> str:
-        if sys.platform == "linux":
-            from kajitori.app.commands.sandboxed import enter_new
-            from kajitori.backup.archive import has_volumes
+        require_linux("restore")
+        from kajitori.app.commands.sandboxed import enter_new
+        from kajitori.backup.archive import has_volumes
 
-            enter_new(data_dir, name, lambda: has_volumes(archive))
+        enter_new(data_dir, name, lambda: has_volumes(archive))
         from kajitori.backup.restore import restore
 
         return restore(data_dir, archive, force=force, yes=yes)
 
     def store_rejoin(self, data_dir: Path, address: str) -> None:
+        require_linux("the embedded etcd")
         _enter_sandbox(data_dir, start=True)
         from kajitori.app.commands.store_repair import rejoin
 
         rejoin(data_dir, address)
 
     def store_force_new_cluster(self, data_dir: Path) -> int:
+        require_linux("the embedded etcd")
         _enter_sandbox(data_dir, start=True)
         from kajitori.app.commands.store_repair import force_new_cluster
 
@@ -172,6 +183,7 @@ class Kajitori:
         return list_certificates(data_dir)
 
     def rotate_ca(self, data_dir: Path, without: Sequence[str]) -> None:
+        require_linux("CA rotation")
         _enter_sandbox(data_dir)
         from kajitori.certificates.ca_rotation import rotate_ca
 
@@ -200,26 +212,31 @@ class Kajitori:
     def image_build(
         self, data_dir: Path, source: Path, options: DockerfileOptions, output: Path | None, *, load: bool
     ) -> Path:
+        require_linux("image build")
         from kajitori.images.build_command import build
 
         return build(data_dir, source, options, output, load=load)
 
     def image_remove(self, data_dir: Path, names: Sequence[str], *, force: bool) -> None:
+        require_linux("image remove")
         from kajitori.images.management import remove_images
 
         remove_images(data_dir, names, force=force)
 
     def image_save(self, data_dir: Path, names: Sequence[str], output: Path) -> None:
+        require_linux("image save")
         from kajitori.images.management import save_images
 
         save_images(data_dir, names, output)
 
     def image_load(self, data_dir: Path, archives: Sequence[Path]) -> None:
+        require_linux("image load")
         from kajitori.images.load import load_images
 
         load_images(data_dir, archives)
 
     def image_list(self, data_dir: Path) -> list[reports.ImageSummary]:
+        require_linux("image list")
         from kajitori.images.management import list_images
 
         return list_images(data_dir)
@@ -233,6 +250,7 @@ class Kajitori:
     def test_with_containers(
         self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str], images: Sequence[str]
     ) -> int:
+        require_linux("--containers")
         from kajitori.app.test_cluster.containers import run_with_containers
 
         return run_with_containers(command, nodes, apiserver, images)
@@ -314,12 +332,6 @@ class Kajitori:
         return history(options, since, until, kinds)
 
 
-_OTHER_SYSTEMS = {
-    "darwin": "on macOS, run it in a Linux virtual machine (Lima, Multipass) or in a Linux container",
-    "win32": "on Windows, run it in WSL 2 (`wsl --install`) or in a Linux container",
-}
-
-
 def _find_system_programs() -> None:
     """`su` and cron give root a PATH without the directories of nft, iptables and runc."""
     present = os.environ.get("PATH", os.defpath).split(os.pathsep)
@@ -327,16 +339,15 @@ def _find_system_programs() -> None:
 
 
 def main() -> None:
-    if (system := sys.platform) != "linux":
-        sys.exit(f"kajitori: Linux is required; {_OTHER_SYSTEMS.get(system, 'run it in a Linux virtual machine')}")
+    use_utf8()
     try:
         shortcuts.turned_off()
     except ValueError as error:
         sys.exit(f"kajitori: {error}")
     # Imports create few cycles, and the default threshold of 700 would spend a tenth of their time looking for them.
     gc.set_threshold(YOUNG_MAX)
-    if os.geteuid() == 0:
+    if is_root():
         _find_system_programs()
-    from kajitori.cli import main as cli  # only now: it imports modules that exist on Linux only
+    from kajitori.cli import main as cli
 
     sys.exit(cli.run(Kajitori()))

@@ -1,15 +1,15 @@
 """The locks of a CA rotation: one server leads at a time, and one process of a server changes its CA files."""
 
-import fcntl
 import os
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractContextManager
 from pathlib import Path
 
 from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseHeld, LeaseTiming
 from kajitori.kit.clock import Clock
+from kajitori.kit.system.locks import locked_directory
 
 LEASE_NAME = "kajitori-rotate-authority"
 TIMING = LeaseTiming(duration_s=60, renew_s=45.0, retry_s=2.0)
@@ -31,13 +31,7 @@ async def alone(client: Client, clock: Clock, server: str, act: Callable[[], Awa
         raise CommandError(f"{lost}; run this again to resume") from lost
 
 
-@contextmanager
-def changing_cas(pki: Path) -> Iterator[None]:
+def changing_cas(pki: Path) -> AbstractContextManager[None]:
     """Wait until no other process changes the CA files. `rotate-ca` changes them, and so does the supervisor's renewal
     when it follows another server."""
-    descriptor = os.open(pki, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(descriptor)
+    return locked_directory(pki)

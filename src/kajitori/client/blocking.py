@@ -8,9 +8,7 @@ server.get("deployment", "web")["status"]
 import http.client
 import json
 import os
-import select
 import ssl
-import tempfile
 import threading
 import time
 from collections.abc import Iterator, Mapping
@@ -21,6 +19,8 @@ from urllib.parse import quote, urlencode, urlsplit
 from kajitori.api.manifests import Manifests, objects_in
 from kajitori.client.credentials import impersonation_headers
 from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.kit.files import private_copy
+from kajitori.kit.system.sockets import is_readable
 
 DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 _KIND_SERVED_WITHIN_S = 10.0
@@ -122,7 +122,7 @@ class BlockingClient:
             else:
                 found = http.client.HTTPSConnection(host, port, timeout=TIMEOUT_S, context=self._context)
             self._connections[key] = found
-        elif found.sock is not None and _is_readable(found.sock.fileno()):
+        elif found.sock is not None and is_readable(found.sock):
             found.close()  # the server has closed it; the request opens it again
         return found
 
@@ -188,12 +188,6 @@ class BlockingClient:
         return applied
 
 
-def _is_readable(descriptor: int) -> bool:
-    poll = select.poll()
-    poll.register(descriptor, select.POLLIN)
-    return bool(poll.poll(0))
-
-
 def kinds_of(group: Mapping[str, Any]) -> Iterator[Kind]:
     name = (group.get("metadata") or {}).get("name", "")
     for version in group["versions"]:
@@ -216,8 +210,6 @@ def _context_of(access: ClusterAccess) -> ssl.SSLContext:
     if access.insecure_skip_tls_verify:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if access.client_certificate:
-        with tempfile.NamedTemporaryFile() as pair:  # OpenSSL reads certificates and keys from files alone
-            pair.write(access.client_certificate + access.client_key)
-            pair.flush()
-            context.load_cert_chain(pair.name)
+        with private_copy(access.client_certificate + access.client_key) as pair:
+            context.load_cert_chain(pair)
     return context

@@ -13,12 +13,13 @@ import httptools
 
 from kajitori.client.interface import Disconnected
 from kajitori.kit.addresses import with_port
+from kajitori.kit.system import sockets
 
 # Body bytes held for a slow reader before the socket is no longer read: TCP then holds back the server.
 BUFFER_BYTES_MAX = 1 << 20
 HEADER_BYTES_MAX = 64 << 10
 # A peer that vanished silently is noticed within 15 + 3 * 5 seconds, so that a watch cannot hang for ever.
-KEEPALIVE = ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_KEEPCNT, 3))
+KEEPALIVE = (15, 5, 3)
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,11 +144,9 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)  # uvloop's TLS transport has another base class
-        if (sock := transport.get_extra_info("socket")) is not None and sock.family != socket.AF_UNIX:
+        if (sock := transport.get_extra_info("socket")) is not None and not sockets.is_unix(sock):
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-            for option, value in KEEPALIVE:
-                sock.setsockopt(socket.IPPROTO_TCP, option, value)
+            sockets.keep_alive(sock, *KEEPALIVE)
 
     def data_received(self, data: bytes) -> None:
         self.responded = True

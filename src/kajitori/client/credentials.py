@@ -2,7 +2,6 @@
 
 import base64
 import ssl
-import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import quote
@@ -11,6 +10,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.trusted_cas import trusting
 from kajitori.kit.clock import Clock
+from kajitori.kit.files import private_copy
 
 # Projected tokens are rotated by the kubelet well before they expire; upstream's client reads them again as often.
 TOKEN_FILE_AGE_S_MAX = 60.0
@@ -66,10 +66,8 @@ def _value(text: str) -> str:
 def show_certificate(context: ssl.SSLContext, access: ClusterAccess) -> None:
     """Load the client certificate. The ssl module reads keys only from files, so a private temporary file holds it
     meanwhile."""
-    with tempfile.NamedTemporaryFile(prefix="kajitori-") as file:
-        file.write(access.client_certificate + b"\n" + access.client_key)
-        file.flush()
-        context.load_cert_chain(file.name)
+    with private_copy(access.client_certificate + b"\n" + access.client_key) as pair:
+        context.load_cert_chain(pair)
 
 
 def tls_context(access: ClusterAccess) -> ssl.SSLContext:

@@ -12,6 +12,7 @@ from kajitori.credentials.identities import CONTROL_PLANE, DNS, INGRESS, PROXY, 
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import require_record
 from kajitori.kit.clock import Clock
+from kajitori.kit.system.sockets import HAS_UNIX_SOCKETS
 from kajitori.kit.version import VERSION
 
 _AGENTS = {CONTROL_PLANE: "kube-controller-manager", SCHEDULER: "kube-scheduler", PROXY: "kube-proxy"}
@@ -55,7 +56,7 @@ def access_of(options: ComponentOptions, identity: str) -> ClusterAccess:
     if options.master:
         return replace(access, server=_url(options.master, access))
     is_beside = not options.kubeconfig and (not options.node or _is_beside_its_server(layout, options.node))
-    return replace(access, socket=str(layout.api_socket)) if is_beside else access
+    return replace(access, socket=str(layout.api_socket)) if is_beside and HAS_UNIX_SOCKETS else access
 
 
 def _is_beside_its_server(layout: Layout, node: str) -> bool:

@@ -9,6 +9,7 @@ from kajitori.cli.interface import CommandError
 from kajitori.datadir.failure import about_file
 from kajitori.datadir.layout import Layout
 from kajitori.kit.mounts import remove_tree
+from kajitori.kit.system import users
 
 _OF_THE_FILE_SYSTEM = frozenset({"lost+found"})
 _OF_VOLUMES = ("pvc-", "snapshot-", ".pvc-", ".snapshot-", ".restore", ".before-restore.")
@@ -98,8 +99,8 @@ def make(layout: Layout, *, with_runtime: bool) -> None:
         raise CommandError(about_file(error, layout.root)) from error
     if not os.access(layout.root, os.W_OK | os.X_OK):
         raise CommandError(
-            f"{layout.root} is not writable for uid {os.geteuid()}: choose another directory with --data-dir, or run "
-            "as its owner"
+            f"{layout.root} is not writable for uid {users.effective_ids()[0]}: choose another directory with "
+            "--data-dir, or run as its owner"
         )
     for folder in (layout.root, layout.volumes):
         if folder.exists():
@@ -119,12 +120,8 @@ def _make_runtime(folder: Path) -> None:
 
 def _keep_to_oneself(folder: Path) -> None:
     """Close the directory to other users: it contains keys and all data, and its owner could replace them."""
-    found, own = folder.stat(), os.geteuid()
     try:
-        if found.st_uid != own:
-            os.chown(folder, own, -1)
-        if found.st_mode & 0o077:
-            folder.chmod(0o700)
+        users.keep_private(folder)
     except OSError as error:
         raise CommandError(
             f"{folder} is accessible to other users, and its permissions cannot be changed ({error.strerror}): choose "

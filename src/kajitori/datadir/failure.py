@@ -23,7 +23,7 @@ def leaves(error: BaseException) -> list[BaseException]:
 def last_words(log: Path) -> str:
     """The last line that a process printed, where Python and our own commands name the error; empty without one."""
     try:
-        lines = log.read_text(errors="replace").splitlines()
+        lines = log.read_text("utf-8", "replace").splitlines()
     except OSError:
         return ""
     # The traceback of a group ends with a ruler, and its inner lines begin with one.

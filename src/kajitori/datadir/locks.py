@@ -1,7 +1,6 @@
 """File locks, which end with their holder: one running cluster per data directory, one with real nodes per host."""
 
 import contextlib
-import fcntl
 import os
 import time
 from collections.abc import Iterator
@@ -10,6 +9,7 @@ from pathlib import Path
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.failure import about_file
 from kajitori.datadir.layout import Layout
+from kajitori.kit.system.locks import holder_of, lock, open_lock_file
 
 HOST_LOCK = Path("/run/kajitori/host.lock")
 LOOKING_S = 0.02
@@ -20,7 +20,7 @@ def _lock(path: Path, note: str | None) -> int | str:
     or the holder's note."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        descriptor = os.open(path, os.O_RDWR | os.O_CREAT, 0o600)
+        descriptor = open_lock_file(path)
     except OSError as error:
         raise CommandError(about_file(error, path)) from error
     if not _try(descriptor):
@@ -45,7 +45,7 @@ def _try(descriptor: int) -> bool:
     """Whether the lock could be taken. This tries again, because a command that checks a lock holds it for a moment."""
     for last in (False, False, True):
         try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock(descriptor, wait=False)
             return True
         except BlockingIOError:
             if not last:
@@ -106,14 +106,11 @@ def last_on_host() -> Path | None:
 
 
 def host_holder() -> int | None:
-    """The process that holds the host lock, according to /proc/locks (proc_locks(5))."""
+    """The process that holds the host lock."""
     try:
-        found = HOST_LOCK.stat()
+        return holder_of(HOST_LOCK)
     except FileNotFoundError:
         return None
-    file = f"{os.major(found.st_dev):02x}:{os.minor(found.st_dev):02x}:{found.st_ino}"
-    rows = (line.split() for line in Path("/proc/locks").read_text().splitlines())
-    return next((int(row[4]) for row in rows if row[1] == "FLOCK" and row[5] == file and int(row[4]) > 0), None)
 
 
 def remove_host_lock() -> None:
@@ -148,7 +145,7 @@ def _holder(path: Path) -> str | None:
     except PermissionError as error:
         raise CommandError(f"{path} belongs to another user: run this as root (sudo)") from error
     try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        lock(descriptor, wait=False)
     except BlockingIOError:
         return os.read(descriptor, 4096).decode(errors="replace").strip()
     finally:

@@ -1,10 +1,9 @@
 """The options of `up`, kept in the data directory for all processes of the cluster and for later commands."""
 
 import dataclasses
-import fcntl
 import json
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from ipaddress import ip_network
@@ -17,8 +16,8 @@ from kajitori.datadir.address_ranges import Ranges, ranges_of
 from kajitori.datadir.flags import Flags
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.volume_format import MANAGED_VOLUMES, PLAIN_VOLUMES, volume_format
-from kajitori.kit.durability import open_directory
 from kajitori.kit.files import replace_file
+from kajitori.kit.system.locks import locked_directory
 
 OTHER_NETWORK = 3
 """The cluster has another domain or CNI plugin. Earlier versions would start it with their own."""
@@ -251,15 +250,9 @@ def update_format(layout: Layout) -> None:
             replace_file(layout.record, encode_record(layout, record), durable=True)
 
 
-@contextmanager
-def _only_writer(layout: Layout) -> Iterator[None]:
+def _only_writer(layout: Layout) -> AbstractContextManager[None]:
     """Where there are volumes, node agents update the format while commands write the record."""
-    if not layout.volumes.is_dir():
-        yield
-        return
-    with open_directory(layout.volumes) as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        yield
+    return locked_directory(layout.volumes) if layout.volumes.is_dir() else nullcontext()
 
 
 def require_record(layout: Layout) -> ClusterRecord:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.layout import Layout
+from kajitori.kit.system.files import program_name
 
 KUBECTL_VARIABLE = "KAJITORI_KUBECTL"
 
@@ -21,7 +22,7 @@ def kubectl_path() -> Path:
         if found := shutil.which(chosen):
             return Path(found).absolute()
         raise CommandError(f"{KUBECTL_VARIABLE}={chosen} is not an executable file: correct the variable, or unset it")
-    bundled = Path(sysconfig.get_path("scripts")) / "kubectl"
+    bundled = Path(sysconfig.get_path("scripts")) / program_name("kubectl")
     if bundled.exists():
         return bundled
     if found := shutil.which("kubectl"):
@@ -35,8 +36,9 @@ def replace_with_kubectl(data_dir: Path, arguments: Sequence[str]) -> None:
         environment["KUBECONFIG"] = str(kubeconfig)
     elif _needs_cluster(arguments) and not _has_another(environment):
         raise CommandError(f"there is no cluster in {data_dir} ({kubeconfig} is missing): start one with `kajitori up`")
-    path = kubectl_path()
-    os.execve(path, ["kubectl", *arguments], environment)
+    from kajitori.kit.system.foreground import replace_process
+
+    replace_process(kubectl_path(), ["kubectl", *arguments], environment)
 
 
 def kubectl_completions(data_dir: Path, arguments: Sequence[str]) -> list[str]:

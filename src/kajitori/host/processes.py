@@ -1,10 +1,8 @@
 """Lists the processes of a cluster, checks whether one still runs, and ends processes without a supervisor."""
 
 import asyncio
-import contextlib
 import json
 import os
-import signal
 import time
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
@@ -16,14 +14,15 @@ from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
-from kajitori.kit.linux import pidfd_open, pidfd_send_signal
 from kajitori.kit.process_identity import identify
+from kajitori.kit.system import signals
+from kajitori.kit.system.processes import boot_id, signal_until_exit
 
 NOTIFY = "KAJITORI_NOTIFY_FD"
 """The variable that names the descriptor on which a process reports to the one that started it."""
-READ_AGAIN = signal.SIGUSR1
+READ_AGAIN = signals.SIGUSR1
 """Notifies the supervisor that the record has changed."""
-RENEW_NOW = signal.SIGUSR2
+RENEW_NOW = signals.SIGUSR2
 """Signals the supervisor to renew certificates now."""
 STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
@@ -51,7 +50,7 @@ class ComponentState:
 _SHUTDOWN = ("delay-duration", "watch-termination-grace-period")
 
 
-def handles(supervisor: int | None, number: signal.Signals) -> bool:
+def handles(supervisor: int | None, number: int) -> bool:
     """Whether the supervisor handles a signal. One of an older version, which still runs, would be ended by it."""
     if supervisor is None:
         return False
@@ -107,8 +106,7 @@ def _identity(pid: int, layout: Layout) -> str:
     """Differs after the pid is reused, after a reboot, and in a copy of the data directory. Empty without a process."""
     if (process := identify(pid)) is None:
         return ""
-    boot, folder = Path("/proc/sys/kernel/random/boot_id").read_text().strip(), layout.root.resolve()
-    return f"{boot} {process.start_ticks} {folder}"
+    return f"{boot_id()} {process.start_ticks} {layout.root.resolve()}"
 
 
 def started_now(pid: int, layout: Layout, restarts: int) -> ComponentState:
@@ -159,30 +157,9 @@ async def _end(pids: Iterable[int]) -> None:
 
 async def process_end(pid: int, limit_s: float) -> bool:
     """Wait for the end of a process, which need not be a child. Returns whether it has ended within the limit."""
-    return await _signalled(pid, limit_s, (0,))
+    return await signal_until_exit(pid, (0,), limit_s)
 
 
 async def end_process(pid: int, limit_s: float, *, kill: bool = True) -> bool:
     """Send SIGTERM, and after the limit SIGKILL. Returns whether the process has ended."""
-    return await _signalled(pid, limit_s, (signal.SIGTERM, signal.SIGKILL) if kill else (signal.SIGTERM,))
-
-
-async def _signalled(pid: int, limit_s: float, numbers: Iterable[int]) -> bool:
-    """Send the signals one after the other, until the process has ended; the signal 0 does nothing to it."""
-    try:
-        descriptor = pidfd_open(pid)
-    except ProcessLookupError:
-        return True
-    loop, gone = asyncio.get_running_loop(), asyncio.Event()
-    loop.add_reader(descriptor, gone.set)
-    try:
-        for number in numbers:
-            with contextlib.suppress(ProcessLookupError):
-                pidfd_send_signal(descriptor, number)
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(gone.wait(), limit_s)
-                return True
-        return False
-    finally:
-        loop.remove_reader(descriptor)
-        os.close(descriptor)
+    return await signal_until_exit(pid, (signals.SIGTERM, signals.SIGKILL) if kill else (signals.SIGTERM,), limit_s)

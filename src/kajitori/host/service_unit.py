@@ -17,6 +17,7 @@ from kajitori.datadir.layout import Layout
 from kajitori.kit import shortcuts
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.system.users import is_root
 
 UNITS = Path("/etc/systemd/system")
 BOOTED = Path("/run/systemd/system")
@@ -95,7 +96,7 @@ class Service:
                 "--service: this machine does not use systemd: configure your service manager to run `kajitori up "
                 f"--data-dir {self._layout.root}`, or start the cluster with `kajitori up --detach`"
             )
-        if os.geteuid() != 0:
+        if not is_root():
             raise CommandError("--service: only root may install a service: run `sudo kajitori up --service`")
 
     def remember_environment(self) -> None:

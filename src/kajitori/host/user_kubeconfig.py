@@ -2,7 +2,6 @@
 
 import copy
 import os
-import stat
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -13,6 +12,8 @@ from kajitori.api.yaml_documents import YamlError, dump_yaml, load_yaml_document
 from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError
 from kajitori.kit.files import replace_file
+from kajitori.kit.system.files import is_writable
+from kajitori.kit.system.users import copy_access
 
 Document = dict[str, Any]
 
@@ -24,7 +25,7 @@ LOCK_ATTEMPTS, LOCK_RETRY_S = 20, 0.1
 def read_document(path: Path) -> Document:
     """The file's content; empty if the file is missing or empty. Raises CommandError, OSError."""
     try:
-        documents = load_yaml_documents(path.read_text())
+        documents = load_yaml_documents(path.read_text("utf-8"))
     except FileNotFoundError:
         return {}
     except (YamlError, UnicodeDecodeError) as error:
@@ -48,7 +49,7 @@ def editing(path: Path, *, adds_credentials: bool) -> Iterator[Document]:
     """The file's content, which is written back atomically if the block has changed it. A symlink, the owner and the
     mode are kept, except that other users lose access when credentials are added. Raises CommandError, OSError."""
     target = Path(os.path.realpath(path))
-    if target.exists() and not (target.is_file() and os.access(target, os.W_OK, effective_ids=True)):
+    if target.exists() and not (target.is_file() and is_writable(target)):
         raise CommandError(f"{path} is not a writable file: change its permissions, or set KUBECONFIG to another file")
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     with _locked(path):
@@ -62,15 +63,8 @@ def editing(path: Path, *, adds_credentials: bool) -> Iterator[Document]:
 def _write(target: Path, content: bytes, *, private: bool) -> None:
     found = target.stat() if target.exists() else None
     replace_file(target, content, durable=True)
-    if found is None:
-        return
-    with suppress(PermissionError):
-        os.chown(target, found.st_uid, found.st_gid)
-    mode = stat.S_IMODE(found.st_mode)
-    if private and mode & 0o077:
-        mode &= 0o700
+    if found is not None and (mode := copy_access(found, target, private=private)) is not None:
         warn(f"changed the mode of {target} to {mode:04o}, because it now contains the administrator's key")
-    target.chmod(mode)
 
 
 @contextmanager

@@ -2,10 +2,10 @@
 
 import json
 import os
-import signal
 from dataclasses import asdict, dataclass
 
-from kajitori.host.readiness import end_with_parent
+from kajitori.kit.system.processes import end_with_parent
+from kajitori.kit.system.signals import SIGKILL
 
 _VARIABLE = "KAJITORI_APISERVER_WORKER"
 
@@ -31,7 +31,7 @@ class Worker:
 
     def die_with_parent(self) -> None:
         """There is no graceful stop then: a new main process accepts writes that this worker's reads would miss."""
-        end_with_parent(signal.SIGKILL, parent=self.parent)
+        end_with_parent(SIGKILL, parent=self.parent)
 
 
 def this_worker() -> Worker | None:

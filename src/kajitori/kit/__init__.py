@@ -6,4 +6,5 @@
 - Observability: `log`, `health`, and for metrics `series` and `exposition`.
 - Protocols: `http_parser`, `http_messages`, `websocket`, `streams`, `rpc`.
 - Files and the host: `files`, `durability`, `inotify`, `mounts`, `linux`.
+- Differences between operating systems: `system`.
 """

@@ -3,7 +3,7 @@
 from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
+from typing import Any, TypeVar
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -26,6 +26,9 @@ class BoundedCache(OrderedDict[K, V]):
         if len(self) > self._entries_max:
             with suppress(KeyError):  # another thread has emptied it
                 self.popitem(last=False)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self._entries_max,), None, None, iter(self.items())
 
     def use(self, key: K) -> V | None:
         """Like `get`, but the entry becomes the newest."""

@@ -7,29 +7,29 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from kajitori.kit.system import files
+from kajitori.kit.system.libc import libc
+
 
 def sync_path(path: Path) -> None:
     """Flush a file's content, or a directory's entries."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        os.fsync(descriptor)
+        files.flush(path)
     except OSError as error:
         if error.errno != errno.EINVAL:  # some network file systems cannot flush a directory
             raise OSError(error.errno, error.strerror, str(path)) from error
-    finally:
-        os.close(descriptor)
 
 
 def rename(source: Path, target: Path) -> None:
     """Replace `target` and flush both directories. The content of `source` must be on disk already."""
-    source.replace(target)
+    files.replace(source, target)
     for directory in dict.fromkeys((target.parent, source.parent)):
         sync_path(directory)
 
 
 @contextmanager
 def open_directory(path: Path) -> Iterator[int]:
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    descriptor = files.open_directory(path)
     try:
         yield descriptor
     finally:
@@ -41,6 +41,6 @@ def sync_file_system(descriptor: int) -> None:
     those that another process has seen first."""
     import ctypes  # slow to import, and every command imports this module
 
-    if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
+    if libc().syncfs(descriptor):
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))

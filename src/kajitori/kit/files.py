@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from kajitori.kit.durability import sync_path
+from kajitori.kit.system import files
 
 
 def replace_file(path: Path, content: bytes, mode: int = 0o600, *, durable: bool = False) -> None:
@@ -19,7 +20,7 @@ def replace_file(path: Path, content: bytes, mode: int = 0o600, *, durable: bool
             if durable:
                 file.flush()
                 os.fsync(file.fileno())
-        draft.replace(path)
+        files.replace(draft, path)
     except BaseException:
         draft.unlink(missing_ok=True)
         raise
@@ -39,10 +40,14 @@ def draft_of(path: Path, mode: int = 0o600) -> Iterator[Path]:
 
 
 @contextmanager
-def short_path(path: Path) -> Iterator[str]:
-    """An alias of `path` that fits into the 108 bytes of a socket address. Raises OSError."""
-    directory = os.open(path.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+def private_copy(content: bytes) -> Iterator[Path]:
+    """A temporary file that only this user can read, for a library that takes secrets only from files."""
+    import tempfile
+
+    descriptor, name = tempfile.mkstemp(prefix="kajitori-")
     try:
-        yield f"/proc/self/fd/{directory}/{path.name}"
+        with os.fdopen(descriptor, "wb") as file:
+            file.write(content)
+        yield Path(name)
     finally:
-        os.close(directory)
+        Path(name).unlink()

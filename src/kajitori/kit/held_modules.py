@@ -13,6 +13,8 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from types import CodeType
 
+from kajitori.kit.system.files import REPLACES_OPEN_FILES
+
 
 class _HeldSource(SourceFileLoader):
     def __init__(self, name: str, path: str) -> None:
@@ -25,7 +27,8 @@ class _HeldSource(SourceFileLoader):
         return True
 
     def get_code(self, fullname: str) -> CodeType:
-        source = os.pread(self._descriptor, os.fstat(self._descriptor).st_size, 0)
+        os.lseek(self._descriptor, 0, os.SEEK_SET)
+        source = os.read(self._descriptor, os.fstat(self._descriptor).st_size)
         return compile(source, self.path, "exec", dont_inherit=True)
 
 
@@ -42,7 +45,8 @@ class _Finder:
 
 def hold_modules(packages: Iterable[str]) -> None:
     """Holds the modules of these imported packages that are not imported yet, for the life of the process."""
-    sys.meta_path.insert(0, _Finder(source for package in packages for source in _sources_of(package)))
+    if REPLACES_OPEN_FILES:  # otherwise they would block the upgrade
+        sys.meta_path.insert(0, _Finder(source for package in packages for source in _sources_of(package)))
 
 
 def _sources_of(package: str) -> Iterator[_HeldSource]:

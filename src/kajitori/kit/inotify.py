@@ -7,6 +7,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from kajitori.kit.system.libc import libc
+
 IN_MODIFY, IN_MOVED_FROM, IN_MOVED_TO, IN_CREATE, IN_DELETE = 0x2, 0x40, 0x80, 0x100, 0x200
 IN_CLOEXEC, IN_NONBLOCK = 0o2000000, 0o4000
 EVENTS_BYTES = 64 * 1024
@@ -17,13 +19,12 @@ class DirectoryWatch:
 
     def __init__(self, *directories: Path) -> None:
         """Raises OSError."""
-        libc = ctypes.CDLL(None, use_errno=True)
-        self._descriptor = libc.inotify_init1(IN_CLOEXEC | IN_NONBLOCK)
+        self._descriptor = libc().inotify_init1(IN_CLOEXEC | IN_NONBLOCK)
         if self._descriptor < 0:
             raise OSError(ctypes.get_errno(), "inotify: too many watches on this machine")
         mask = IN_MODIFY | IN_MOVED_FROM | IN_MOVED_TO | IN_CREATE | IN_DELETE
         for directory in directories:
-            if libc.inotify_add_watch(self._descriptor, os.fsencode(directory), mask) < 0:
+            if libc().inotify_add_watch(self._descriptor, os.fsencode(directory), mask) < 0:
                 os.close(self._descriptor)
                 raise OSError(ctypes.get_errno(), f"cannot watch {directory}")
         self._changed = asyncio.Event()

@@ -7,10 +7,11 @@ import asyncio
 import ctypes
 import os
 
+from kajitori.kit.system.libc import libc
+
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
 """The same on x86, Arm, POWER, RISC-V and s390. glibc has functions for them only from 2.36."""
 _MFD_CLOEXEC = 1
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 def _checked(result: int) -> int:
@@ -21,7 +22,7 @@ def _checked(result: int) -> int:
 
 
 def _syscall(*numbers: int) -> int:
-    return _checked(_libc.syscall(*map(ctypes.c_long, numbers)))
+    return _checked(libc().syscall(*map(ctypes.c_long, numbers)))
 
 
 def pidfd_open(pid: int) -> int:
@@ -35,7 +36,7 @@ def pidfd_send_signal(descriptor: int, signal: int) -> None:
 
 def memfd_create(name: str) -> int:
     """The descriptor of a new file in memory (memfd_create(2))."""
-    return _checked(_libc.memfd_create(name.encode(), _MFD_CLOEXEC))
+    return _checked(libc().memfd_create(name.encode(), _MFD_CLOEXEC))
 
 
 async def process_exit(pid: int) -> None:

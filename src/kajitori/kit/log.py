@@ -21,7 +21,7 @@ class _Formatter(logging.Formatter):
 def bounded_file(file: Path) -> logging.Handler:
     """A handler that writes records into a file of bounded size."""
     file.parent.mkdir(parents=True, exist_ok=True)
-    handler = logging.handlers.RotatingFileHandler(file, maxBytes=FILE_BYTES_MAX, backupCount=1)
+    handler = logging.handlers.RotatingFileHandler(file, maxBytes=FILE_BYTES_MAX, backupCount=1, encoding="utf-8")
     handler.setFormatter(_Formatter())
     return handler
 

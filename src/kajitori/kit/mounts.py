@@ -5,8 +5,11 @@ import ctypes
 import errno
 import os
 import re
+import shutil
 from contextlib import suppress
 from pathlib import Path
+
+from kajitori.kit.system.support import HAS_CONTAINERS
 
 MS_BIND, MS_MOVE, MS_REC, MS_SHARED = 1 << 12, 1 << 13, 1 << 14, 1 << 20
 MNT_DETACH, UMOUNT_NOFOLLOW = 2, 8
@@ -122,6 +125,9 @@ def unmount_under(directory: Path) -> None:
 def remove_tree(top: Path) -> None:
     """Delete a directory tree that others wrote, of any depth, but nothing that is mounted below it. Raises OSError."""
     if not top.exists():
+        return
+    if not HAS_CONTAINERS:  # so nothing is mounted, and no pod has written there
+        shutil.rmtree(top)
         return
     if points := current_mounts_under(top):
         raise OSError(errno.EBUSY, "still mounted, so its parent directories were not deleted", points[0])

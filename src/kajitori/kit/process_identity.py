@@ -6,28 +6,23 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from kajitori.kit.files import replace_file
+from kajitori.kit.system.processes import start_time
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessIdentity:
     pid: int
     start_ticks: int
-    """Clock ticks between boot and the process's start (field 22 of /proc/<pid>/stat)."""
+    """On Linux, clock ticks between boot and the process's start (field 22 of /proc/<pid>/stat)."""
 
     def is_alive(self) -> bool:
         return identify(self.pid) == self
 
 
 def identify(pid: int) -> ProcessIdentity | None:
-    """None when there is no such process, or only a zombie. While a thread of a zombie still ends, it holds its
-    ports."""
-    try:
-        stat = Path(f"/proc/{pid}/stat").read_text()
-    except (FileNotFoundError, ProcessLookupError):
-        return None
-    fields = stat.rpartition(")")[2].split()
-    has_ended = fields[0] in "ZX" and int(fields[17]) <= 1
-    return None if has_ended else ProcessIdentity(pid, int(fields[19]))
+    """None when there is no such process, or only a zombie."""
+    started = start_time(pid)
+    return None if started is None else ProcessIdentity(pid, started)
 
 
 def write_identity(path: Path, identity: ProcessIdentity) -> None:

@@ -1,12 +1,13 @@
-"""process_*: the resources that this process uses, read from /proc at each scrape (Linux)."""
+"""process_*: the resources that this process uses, read at each scrape. Without /proc, some are left out."""
 
 import asyncio
-import os
-import resource
+import mmap
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from kajitori.kit.exposition import Family
+from kajitori.kit.system import resources
 
 _STATUS, _STAT, _FDS = Path("/proc/self/statm"), Path("/proc/self/stat"), Path("/proc/self/fd")
 _START_FIELD = 19
@@ -15,12 +16,12 @@ _START_FIELD = 19
 
 def families() -> Iterator[Family]:
     metrics: tuple[tuple[str, str, str, Callable[[], float]], ...] = (
-        ("process_cpu_seconds_total", "counter", "Processor time, user and system.", _cpu_s),
+        ("process_cpu_seconds_total", "counter", "Processor time, user and system.", time.process_time),
         ("process_resident_memory_bytes", "gauge", "Memory in use.", lambda: _memory_bytes(1)),
         ("process_virtual_memory_bytes", "gauge", "Address space in use.", lambda: _memory_bytes(0)),
         ("process_start_time_seconds", "gauge", "Start time of the process, in seconds since the epoch.", _started_s),
         ("process_open_fds", "gauge", "Open file descriptors.", lambda: sum(1 for _ in _FDS.iterdir())),
-        ("process_virtual_memory_max_bytes", "gauge", "Maximum virtual memory size.", _memory_most),
+        ("process_virtual_memory_max_bytes", "gauge", "Maximum virtual memory size.", resources.address_space_limit),
         (
             "process_network_receive_bytes_total",
             "counter",
@@ -38,7 +39,7 @@ def families() -> Iterator[Family]:
             "process_max_fds",
             "gauge",
             "Maximum number of open file descriptors.",
-            lambda: resource.getrlimit(resource.RLIMIT_NOFILE)[0],
+            resources.open_files_limit,
         ),
     )
     for name, kind, help, read in metrics:
@@ -56,18 +57,8 @@ def _tasks() -> int:
     return len(asyncio.all_tasks())
 
 
-def _cpu_s() -> float:
-    used = resource.getrusage(resource.RUSAGE_SELF)
-    return used.ru_utime + used.ru_stime
-
-
 def _memory_bytes(field: int) -> int:
-    return int(_STATUS.read_text().split()[field]) * resource.getpagesize()
-
-
-def _memory_most() -> float:
-    most, _ = resource.getrlimit(resource.RLIMIT_AS)
-    return 2.0**64 - 1 if most == resource.RLIM_INFINITY else most
+    return int(_STATUS.read_text().split()[field]) * mmap.PAGESIZE
 
 
 def _network(field: int) -> int:
@@ -79,4 +70,4 @@ def _network(field: int) -> int:
 def _started_s() -> float:
     fields = _STAT.read_text().rpartition(")")[2].split()
     booted = next(line for line in Path("/proc/stat").read_text().splitlines() if line.startswith("btime"))
-    return float(booted.split()[1]) + int(fields[_START_FIELD]) / os.sysconf("SC_CLK_TCK")
+    return float(booted.split()[1]) + int(fields[_START_FIELD]) / resources.clock_ticks_per_second()

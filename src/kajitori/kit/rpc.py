@@ -18,7 +18,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 import grpc as grpc
 from google.protobuf.message import DecodeError
 
-from kajitori.kit.files import short_path
+from kajitori.kit.system.sockets import short_path
 from kajitori.kit.version import VERSION
 
 MESSAGE_BYTES_MAX = 16 << 20

@@ -1,6 +1,5 @@
 """Numbers in memory that several processes share, and a lock between these processes (Linux)."""
 
-import fcntl
 import mmap
 import os
 import time
@@ -8,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from kajitori.kit.linux import memfd_create
+from kajitori.kit.system import locks
 
 WAIT_S = 0.5
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 1e-5, 1e-3
@@ -32,6 +32,8 @@ class SharedNumbers:
     @contextmanager
     def lock(self) -> Iterator[None]:
         """Excludes other processes, but not other threads. The kernel releases the lock of a process that dies."""
+        import fcntl
+
         fcntl.lockf(self.descriptor, fcntl.LOCK_EX)
         try:
             yield
@@ -57,7 +59,7 @@ class FileLock:
         pause_s, waited_s = _FIRST_PAUSE_S, 0.0
         while True:
             try:
-                fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                locks.lock(self._descriptor, wait=False)
             except BlockingIOError:
                 if self._is_stuck or waited_s >= WAIT_S:
                     self._is_stuck = True
@@ -69,4 +71,6 @@ class FileLock:
                 return
 
     def __exit__(self, *_: object) -> None:
+        import fcntl
+
         fcntl.flock(self._descriptor, fcntl.LOCK_UN)

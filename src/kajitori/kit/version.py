@@ -1,11 +1,11 @@
 """The version of Kubernetes that /version and `kubernetes_build_info` report, with that of Kajitori behind it."""
 
-import os
 import re
 import sys
 
 from kajitori import __version__
 from kajitori.kit.exposition import Family
+from kajitori.kit.system import support
 
 VERSION = f"v1.36.2+kajitori{__version__}"
 GO_VERSION = "none (Python)"
@@ -43,12 +43,11 @@ def version_document(version: str = VERSION) -> dict[str, str]:
 
 def program_versions() -> dict[str, str]:
     """The versions that a bug report needs."""
-    system = os.uname()
     return {
         "kajitori": __version__,
         "kubernetes": VERSION.partition("+")[0],
         "python": sys.version.split()[0],
-        "platform": f"{system.sysname} {system.release} {system.machine}",
+        "platform": support.description(),
     }
 
 

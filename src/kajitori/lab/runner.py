@@ -6,7 +6,8 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Any
 
-from kajitori.lab.engine.workers import cores, run_all
+from kajitori.kit.system.resources import cores
+from kajitori.lab.engine.workers import run_all
 from kajitori.lab.inputs.experiment import Experiment, load
 from kajitori.lab.output.run_result import RunFailure
 from kajitori.lab.progress import Progress

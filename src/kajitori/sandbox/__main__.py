@@ -23,10 +23,10 @@ from pathlib import Path
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.sandbox import FACTS, Facts
 from kajitori.host.open_files import open_as_many_files_as_allowed
-from kajitori.kit.files import short_path
 from kajitori.kit.linux import pidfd_open
 from kajitori.kit.mounts import MS_REC, mount, remove_tree
 from kajitori.kit.process_identity import identify, write_identity
+from kajitori.kit.system.sockets import short_path
 from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.sandbox import cgroups, mounts, network, peers
 from kajitori.sandbox.registry import unregister

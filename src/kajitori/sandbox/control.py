@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kajitori.datadir.sandbox import SandboxLayout
-from kajitori.kit.files import short_path
+from kajitori.kit.system.sockets import short_path
 
 Message = dict[str, Any]
 DESCRIPTORS_MAX = 64

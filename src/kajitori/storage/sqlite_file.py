@@ -6,7 +6,6 @@ key, revision and value (SQLite itself has none); rows that early builds wrote l
 newest revision, and the oldest one that can be read.
 """
 
-import fcntl
 import os
 import zlib
 from collections.abc import Iterator
@@ -16,6 +15,7 @@ from typing import IO, Any
 
 import apsw
 
+from kajitori.kit.system.locks import lock, open_lock_file
 from kajitori.storage.interface import FIRST, CannotOpen, Key, OutcomeUnknown, Revision, Unavailable
 from kajitori.storage.sqlite_check import fault
 
@@ -51,7 +51,7 @@ class FileLock:
         self._path = path.with_name(path.name + ".lock")
         self._file = _open_lock(self._path)
         try:
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock(self._file.fileno(), wait=False)
         except OSError:
             holder = self._file.read().strip() or "unknown"
             self._file.close()
@@ -70,7 +70,7 @@ class FileLock:
 def _open_lock(path: Path) -> IO[str]:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        return os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "r+")
+        return os.fdopen(open_lock_file(path), "r+")
     except OSError as error:
         raise CannotOpen(
             f"{path}: {error.strerror}: make the directory writable or choose another --data-dir"

@@ -63,8 +63,7 @@ def _lines(reader: int, timeout_s: float | None) -> Iterator[str]:
     """Lines from a pipe until its other end is closed. Raises TimeoutError when they take longer than `timeout_s`."""
     rest, until_s = b"", None if timeout_s is None else time.monotonic() + timeout_s
     while True:
-        left_s = None if until_s is None else max(until_s - time.monotonic(), 0.0)
-        if not select.select([reader], [], [], left_s)[0]:
+        if until_s is not None and not select.select([reader], [], [], max(until_s - time.monotonic(), 0.0))[0]:
             raise TimeoutError
         if not (piece := os.read(reader, 4096)):
             return

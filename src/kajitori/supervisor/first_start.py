@@ -14,11 +14,13 @@ from typing import NamedTuple
 from kajitori.datadir.failure import one_line
 from kajitori.datadir.layout import Layout
 from kajitori.kit import shortcuts
-from kajitori.supervisor.forking import Launch, Process, can_fork, fork_command
+from kajitori.kit.system.children import Process
+from kajitori.kit.system.resources import cores
+from kajitori.kit.system.support import FORKS
+from kajitori.supervisor.forking import Launch, can_fork, fork_command
 
 SHARED = (
     "email.utils",
-    "uvloop",
     "kajitori.api.gateway.definitions",
     "kajitori.api.registry",
     "kajitori.app.components.run",
@@ -32,6 +34,7 @@ SHARED = (
     "kajitori.cli.main",
     "kajitori.client.cache",
     "kajitori.client.events",
+    "kajitori.kit.system.event_loop",
     "kajitori.kubelet.node.machine",
     "kajitori.serving.port",
 )
@@ -51,7 +54,7 @@ class Started(NamedTuple):
 def import_shared() -> None:
     """A module that cannot be imported is left to the components, which report it in their own logs."""
     try:
-        for name in SHARED if shortcuts.is_on("forks") else ():
+        for name in SHARED if FORKS and shortcuts.is_on("forks") else ():
             importlib.import_module(name)
     except ImportError as error:
         logger.warning("the components cannot share their modules: %s", error)
@@ -80,7 +83,7 @@ def fork_components(commands: Mapping[str, Sequence[str]], layout: Layout) -> di
     Without a core for each component, the controllers leave theirs to the API server until it is ready.
     """
     started: dict[str, Started] = {}
-    lacks_cores = len(commands) > len(os.sched_getaffinity(0))
+    lacks_cores = len(commands) > cores()
     for name, command in commands.items() if can_fork() else ():
         awaited = started.get("apiserver") if lacks_cores and name == "controllers" else None
         launch = partial(fork_command, ends_with_parent=True, after=awaited.reader if awaited else None)

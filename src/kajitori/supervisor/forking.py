@@ -15,27 +15,18 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NoReturn, Protocol
+from typing import NoReturn
 
 from kajitori.host.processes import NOTIFY
-from kajitori.host.readiness import end_with_parent
 from kajitori.kit import shortcuts
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.system.children import Process, spawn
+from kajitori.kit.system.processes import end_with_parent
+from kajitori.kit.system.support import FORKS
 
 _PREFIX = module_command("")[:-1]
 _LOOK_S, _LOOKS_MAX = 0.002, 50
 HELD_MAX_S = 1.0
-
-
-class Process(Protocol):
-    """A child process, with the methods of `subprocess.Popen` that its parent needs."""
-
-    @property
-    def pid(self) -> int: ...
-
-    def send_signal(self, number: int, /) -> None: ...
-
-    def wait(self) -> int: ...
 
 
 Launch = Callable[[Sequence[str], int, int], Process]
@@ -57,7 +48,7 @@ class Child:
 
 def can_fork() -> bool:
     """A fork would lack the other threads, and keep their locks. gRPC does not survive a fork even when it is idle."""
-    if "grpc" in sys.modules or not shortcuts.is_on("forks"):
+    if not FORKS or "grpc" in sys.modules or not shortcuts.is_on("forks"):
         return False
     if not all((sys.stdin, sys.stdout, sys.stderr)):  # closed at the start, so other files have their numbers
         return False
@@ -70,15 +61,7 @@ def can_fork() -> bool:
 
 def execute_command(command: Sequence[str], errors: int, notify: int) -> Process:
     """Start the command in a new session, with its output in `errors` and with `notify` named by NOTIFY."""
-    return subprocess.Popen(
-        command,
-        stdin=subprocess.DEVNULL,
-        stdout=errors,
-        stderr=errors,
-        pass_fds=(notify,),
-        env=os.environ | {NOTIFY: str(notify)},
-        start_new_session=True,
-    )
+    return spawn(command, pipes={NOTIFY: notify}, stdin=subprocess.DEVNULL, stdout=errors, stderr=errors)
 
 
 def fork_command(

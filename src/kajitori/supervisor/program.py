@@ -11,9 +11,9 @@ import contextlib
 import json
 import logging
 import os
-import signal
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from kajitori.cli.interface import CommandError
@@ -26,6 +26,8 @@ from kajitori.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Component, Co
 from kajitori.kit import log
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.system import signals
+from kajitori.kit.system.children import inherited_pipe
 from kajitori.supervisor.first_start import import_shared
 from kajitori.supervisor.progress import (
     Event,
@@ -38,7 +40,7 @@ from kajitori.supervisor.progress import (
 from kajitori.supervisor.supervise import StartLimits, Supervisor
 from kajitori.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping
 
-STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+STOP_SIGNALS = (signals.SIGTERM, signals.SIGINT, signals.SIGHUP)
 OOM_SCORE_ADJ = -997
 """The same value as for the control plane of kubeadm, which follows from the priority of its pods."""
 
@@ -52,10 +54,16 @@ async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) 
         except CommandError as error:
             logger.error("cannot reload the cluster configuration: %s", error)
 
-    stops = dict.fromkeys((*STOP_SIGNALS, *([STOP_SCOPE] if detached else [])), supervisor.stop)
-    for number, handler in {**stops, READ_AGAIN: follow, RENEW_NOW: supervisor.certificates.check_now}.items():
-        asyncio.get_running_loop().add_signal_handler(number, handler)
-    signal.pthread_sigmask(signal.SIG_SETMASK, ())  # release d4ccf4ad hands over with its signals blocked
+    stops: dict[int, Callable[[], None]] = dict.fromkeys(
+        (*STOP_SIGNALS, *([STOP_SCOPE] if detached else [])), supervisor.stop
+    )
+    handlers: dict[int, Callable[[], None]] = {
+        **stops,
+        READ_AGAIN: follow,
+        RENEW_NOW: supervisor.certificates.check_now,
+    }
+    signals.on_signal(handlers, lambda number: handlers[number]())
+    signals.unblock_all()  # release d4ccf4ad hands over with its signals blocked
     await supervisor.run()
 
 
@@ -64,11 +72,8 @@ def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
         return ServiceReporter(os.environ.pop("NOTIFY_SOCKET", ""))
     if foreground:
         return TerminalReporter(layout, f"   logs: {layout.logs}   stop: Ctrl-C")
-    descriptor = os.environ.pop(NOTIFY, "")
-    if not descriptor:
-        return SilentReporter()
-    os.set_inheritable(int(descriptor), False)
-    return PipeReporter(int(descriptor))
+    variable = os.environ.pop(NOTIFY, "")
+    return PipeReporter(inherited_pipe(variable)) if variable else SilentReporter()
 
 
 def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tuple[Supervisor, list[int]]:

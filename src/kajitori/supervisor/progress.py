@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import shlex
 import shutil
 import socket
 import time
@@ -17,6 +16,8 @@ from kajitori.datadir.record import ClusterRecord, require_record
 from kajitori.datadir.sandbox import this_sandbox
 from kajitori.host.service_unit import USUAL
 from kajitori.host.user import sudo_user
+from kajitori.kit.system.console import export_command, quoted
+from kajitori.kit.system.sockets import unix_socket
 
 
 class Event(StrEnum):
@@ -61,7 +62,7 @@ def next_steps(layout: Layout, record: ClusterRecord) -> str:
     """The commands with which a user continues once the cluster runs."""
     if not record.role.is_server:
         return "Next, run on a server:\n  kajitori node list"
-    data_dir = "" if layout.root == USUAL else f" --data-dir {shlex.quote(str(layout.root))}"
+    data_dir = "" if layout.root == USUAL else f" --data-dir {quoted(str(layout.root))}"
     if layout.root.parent == clusters_dir():
         data_dir = f" --name {layout.root.name}"
     elif this_sandbox() and layout.root.parent / f"{layout.root.name}-clusters" == clusters_dir():
@@ -72,7 +73,7 @@ def next_steps(layout: Layout, record: ClusterRecord) -> str:
             f"Or add the cluster to your own kubeconfig:\n  sudo kajitori kubeconfig{data_dir} --merge"
         )
     kubectl = "kubectl" if shutil.which("kubectl") else f"kajitori kubectl{data_dir}"
-    return f"Next, run:\n  export KUBECONFIG={shlex.quote(str(layout.kubeconfig))}\n  {kubectl} get nodes"
+    return f"Next, run:\n  {export_command('KUBECONFIG', str(layout.kubeconfig))}\n  {kubectl} get nodes"
 
 
 class TerminalReporter:
@@ -118,7 +119,7 @@ class ServiceReporter:
 
     def _send(self, message: str) -> None:
         if self._address:
-            with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
+            with contextlib.suppress(OSError), unix_socket(socket.SOCK_DGRAM) as sender:
                 sender.sendto(message.encode(), self._address)
 
 

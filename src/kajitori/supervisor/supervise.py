@@ -6,7 +6,6 @@ A component reports that it is ready by writing a line to the descriptor named i
 import asyncio
 import contextlib
 import logging
-import os
 import signal
 import time
 from collections.abc import Mapping
@@ -27,9 +26,10 @@ from kajitori.host.processes import (
 )
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.linux import pidfd_open
+from kajitori.kit.system import signals
+from kajitori.kit.system.children import Process, exit_code_of, reading
 from kajitori.supervisor.first_start import Started, fork_components, start_component
-from kajitori.supervisor.forking import Child, Process, execute_command
+from kajitori.supervisor.forking import Child, execute_command
 from kajitori.supervisor.progress import Event, Reporter
 from kajitori.supervisor.renewal_schedule import RenewalScheduler, renew_in_process
 
@@ -162,7 +162,7 @@ class Supervisor:
         """End a component, which is then started again, and give it time: components must not all be away at once."""
         if (state := self._states.get(name)) is not None and name in self._kept:
             with contextlib.suppress(ProcessLookupError):
-                os.kill(state.pid, signal.SIGTERM)
+                signals.send(state.pid, signals.SIGTERM)
             await asyncio.sleep(BETWEEN_COMPONENTS_S)
 
     def _check_ready(self) -> None:
@@ -209,54 +209,38 @@ class Supervisor:
 
     async def _run_once(self, component: Component, restarts: int, leaving: asyncio.Event) -> str:
         """Run the component's process once; returns the reason why it ended."""
-        loop, reader = asyncio.get_running_loop(), None
         process: Process
-        if (adopted := self._adopted.pop(component.name, None)) is not None:
-            process, self._states[component.name] = Child(adopted.pid), adopted
-        else:
-            try:
-                process, reader = self._start(component)
-            except OSError as error:
-                return f"it could not be started: {one_line(error)}"
-            self._note_state(component, started_now(process.pid, self._layout, restarts))
-            loop.add_reader(reader, self._on_notice, component, reader)
-        exited: asyncio.Future[int] = loop.create_future()
-        descriptor = pidfd_open(process.pid)
-        loop.add_reader(descriptor, self._on_exit, process, exited)
-        try:
+        with contextlib.ExitStack() as watches:
+            if (adopted := self._adopted.pop(component.name, None)) is not None:
+                process, self._states[component.name] = Child(adopted.pid), adopted
+            else:
+                try:
+                    process, reader = self._start(component)
+                except OSError as error:
+                    return f"it could not be started: {one_line(error)}"
+                self._note_state(component, started_now(process.pid, self._layout, restarts))
+                watches.enter_context(reading(reader, lambda _: self._on_notice(component)))
+            exited = watches.enter_context(exit_code_of(process))
             if not await _ended_before(leaving, exited):
-                process.send_signal(signal.SIGTERM)
+                process.send_signal(signals.SIGTERM)
                 await asyncio.wait({exited}, timeout=self._stop_limit_s)
                 if not exited.done():
                     logger.warning("%s did not stop within %.0f s; killing it", component.name, self._stop_limit_s)
-                    process.send_signal(signal.SIGKILL)
+                    process.send_signal(signals.SIGKILL)
             return self._cause(component, await exited)
-        finally:
-            for each in (descriptor, reader):
-                if each is not None:
-                    loop.remove_reader(each)
-                    os.close(each)
 
     def _cause(self, component: Component, code: int) -> str:
-        if code == -signal.SIGKILL:
+        if code == -signals.SIGKILL:
             return "killed by SIGKILL, possibly out of memory"
         words = last_words(self._layout.errors(component.name))
         return words or (f"killed by {_signal_name(-code)}" if code < 0 else f"exit code {code}")
-
-    def _on_exit(self, process: Process, exited: asyncio.Future[int]) -> None:
-        if not exited.done():
-            exited.set_result(process.wait())
 
     def _start(self, component: Component) -> Started:
         if component.name in self._forked:
             return self._forked.pop(component.name)
         return start_component(component.name, command_of(component, self._layout), self._layout, execute_command)
 
-    def _on_notice(self, component: Component, reader: int) -> None:
-        notice = os.read(reader, 4096)
-        if not notice:
-            asyncio.get_running_loop().remove_reader(reader)
-            return
+    def _on_notice(self, component: Component) -> None:
         if component.name not in self._ready:
             self._ready.add(component.name)
             self._report(Event.READY, component.name)

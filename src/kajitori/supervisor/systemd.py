@@ -2,16 +2,17 @@
 
 import logging
 import os
-import signal
 import subprocess
 import time
 from pathlib import Path
 
 from kajitori.host.service_unit import BOOTED
+from kajitori.kit.system.signals import SIGWINCH
+from kajitori.kit.system.users import is_root
 
 logger = logging.getLogger("kajitori.supervisor")
 
-STOP_SCOPE = signal.SIGWINCH
+STOP_SCOPE = SIGWINCH
 """The signal by which systemd stops the scope. It goes to every process, and only the supervisor reacts to this one.
 SIGTERM would end the shims, and containerd kills the containers of a dead shim without a grace period."""
 _MANAGER = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager")
@@ -25,7 +26,7 @@ def enter_own_scope(data_dir: Path) -> None:
     A new session does not leave the caller's cgroup: the cluster would be killed with the login, or with the unit that
     ran `up`. containerd and Envoy stay in the scope when a later supervisor adopts them.
     """
-    if os.geteuid() != 0 or not BOOTED.is_dir():
+    if not is_root() or not BOOTED.is_dir():
         return
     unit = f"kajitori-{os.getpid()}.scope"
     properties = (

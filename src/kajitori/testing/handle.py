@@ -224,7 +224,7 @@ class Cluster:
 
 def _output(command: Sequence[str], environment: Mapping[str, str], stdin: str | None) -> str:
     done = subprocess.run(
-        command, env=environment, input=stdin, capture_output=True, text=True, timeout=300, check=False
+        command, env=environment, input=stdin, capture_output=True, encoding="utf-8", timeout=300, check=False
     )
     if done.returncode:
         raise AssertionError(f"{_shown(command)} exited with code {done.returncode}: {done.stderr or done.stdout}")

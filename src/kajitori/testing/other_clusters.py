@@ -4,6 +4,7 @@ Changing the default cluster does not reach a client that was created earlier, o
 `kubernetes.default.svc` whenever a service account token is mounted.
 """
 
+import os
 import socket
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -22,7 +23,7 @@ _IN_CLUSTER = ("kubernetes.default", "kubernetes.default.svc", "kubernetes.defau
 
 def other_servers(environment: Mapping[str, str]) -> set[Address]:
     """The API servers of the developer's kubeconfigs, of this machine's cluster and of the pod that we run in."""
-    files = [*environment.get("KUBECONFIG", "").split(":"), "~/.kube/config"]
+    files = [*environment.get("KUBECONFIG", "").split(os.pathsep), "~/.kube/config"]
     with suppress(RuntimeError):  # a user without a home directory
         files.append(str(default_data_dir() / "kubeconfig"))
     found = {(name, 443) for name in _IN_CLUSTER}

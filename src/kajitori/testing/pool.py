@@ -9,9 +9,7 @@ with ClusterPool() as pool:
 """
 
 import json
-import os
 import shutil
-import signal
 import subprocess
 import tempfile
 import threading
@@ -24,7 +22,9 @@ from kajitori.app.test_cluster.environment import CACHE
 from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
+from kajitori.host.linux_features import require_linux
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.system import signals
 from kajitori.sim.groups import Nodes, checked_nodes
 from kajitori.testing.handle import CHAOS_RULES, Cluster
 from kajitori.testing.waiting import Condition
@@ -91,6 +91,7 @@ class ClusterPool:
         except (BadConfiguration, CommandError) as error:
             raise ValueError(str(error)) from None
         if containers:
+            require_linux("containers=True")
             from kajitori.testing.containers import cluster_with_containers
 
             with cluster_with_containers(nodes, flags, [images] if isinstance(images, str | Path) else images) as real:
@@ -119,7 +120,7 @@ class ClusterPool:
                 _end(response.get("pid"))
                 response = self._respond()
         if why := response.get("error"):
-            errors = (self._folder / "fork-server.err").read_text().strip().splitlines()
+            errors = (self._folder / "fork-server.err").read_text("utf-8", "replace").strip().splitlines()
             raise RuntimeError(f"cannot create a cluster: {'; '.join([why, *errors[-1:]])}")
         return response
 
@@ -134,4 +135,4 @@ def _end(pid: int | None) -> None:
     """End a cluster, unless it has ended with its pool."""
     if pid is not None:
         with suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGTERM)
+            signals.send(pid, signals.SIGTERM)

@@ -8,7 +8,7 @@ import grpc.aio
 import pytest
 
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.files import short_path
+from kajitori.kit.system.sockets import short_path
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.plugins.api import registration_pb2 as pb
 from kajitori.kubelet.plugins.interface import CallFailed, PluginRejected

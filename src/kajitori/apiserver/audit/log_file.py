@@ -1,6 +1,5 @@
 """The audit log's file: appends lines, renames a full file, deletes old ones."""
 
-import fcntl
 import gzip
 import logging
 import os
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import IO
 
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.system import locks
 
 log = logging.getLogger(__name__)
 
@@ -138,8 +138,8 @@ def _pack(files: Sequence[Path]) -> None:
     """A file that cannot be packed stays as it is until the next rotation."""
     for each in files:
         try:
-            with suppress(FileNotFoundError), each.open("rb") as source:
-                fcntl.flock(source, fcntl.LOCK_EX)  # another process of the server may be packing it
+            with suppress(FileNotFoundError), os.fdopen(locks.open_lock_file(each, create=False), "rb") as source:
+                locks.lock(source.fileno())  # another process of the server may be packing it
                 if each.exists():
                     _pack_one(each, source)
         except OSError as error:

@@ -16,6 +16,7 @@ from kajitori.apiserver.http.sink import SharedChunk
 from kajitori.apiserver.http.sockets import BACKLOG, own_socket
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.kit.clock import Clock
+from kajitori.kit.system.sockets import is_unix
 
 
 class HttpServer:
@@ -70,7 +71,7 @@ class HttpServer:
         adopt = asyncio.get_running_loop().connect_accepted_socket
 
         async def serve(connection: socket.socket) -> None:
-            if connection.family == socket.AF_UNIX:
+            if is_unix(connection):
                 await adopt(lambda: LocalConnection(self, cas), connection)
                 return
             served = self._accept()

@@ -3,13 +3,15 @@
 import socket
 from pathlib import Path
 
+from kajitori.kit.system.sockets import unix_socket
+
 BACKLOG = 1024
 
 
 def own_socket(path: Path) -> socket.socket:
     """A Unix socket that only its owner may connect to, in the place of an earlier process's. Raises OSError."""
     path.unlink(missing_ok=True)
-    made = socket.socket(socket.AF_UNIX)
+    made = unix_socket()
     try:
         made.bind(str(path))
         path.chmod(0o600)  # nobody can connect before it listens

@@ -2,11 +2,11 @@
 
 import asyncio
 import contextlib
-import socket
 from collections.abc import Callable
 from typing import Any
 
 from kajitori.apiserver.http.outgoing import Outgoing
+from kajitori.kit.system import sockets
 
 _PROBE_AFTER_S, _PROBE_EVERY_S, _PROBES = 60, 15, 4
 """With these, a vanished peer is noticed after two minutes, even on a watch that has nothing to send."""
@@ -15,10 +15,7 @@ _PROBE_AFTER_S, _PROBE_EVERY_S, _PROBES = 60, 15, 4
 def keep_alive(raw: Any) -> None:
     """Turns on TCP keep-alive. `raw` is a socket, or uvloop's substitute for one."""
     with contextlib.suppress(OSError):  # not TCP
-        raw.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, _PROBE_AFTER_S)
-        raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, _PROBE_EVERY_S)
-        raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, _PROBES)
+        sockets.keep_alive(raw, _PROBE_AFTER_S, _PROBE_EVERY_S, _PROBES)
 
 
 class TakenOver(asyncio.StreamReaderProtocol):

@@ -6,7 +6,6 @@ the writer.
 
 import asyncio
 import contextlib
-import socket
 from collections.abc import Mapping
 
 from kajitori.api.errors import StatusError
@@ -19,6 +18,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import SystemClock, within
 from kajitori.kit.http_parser import BadMessage, Message, read_response
 from kajitori.kit.streams import Ends, copy_both_ways
+from kajitori.kit.system.sockets import keep_alive
 
 DIAL_TIMEOUT_S = 30.0
 """Longest time for connecting to a backend, including TLS (upstream's)."""
@@ -117,9 +117,7 @@ async def _open(address: Address) -> tuple[asyncio.StreamReader, asyncio.StreamW
         raise not_dialled(address, error) from error
     if (raw := writer.get_extra_info("socket")) is not None:
         # With keep-alive, a vanished node is noticed even on a session without traffic.
-        raw.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for option, value in KEEPALIVE:
-            raw.setsockopt(socket.IPPROTO_TCP, option, value)
+        keep_alive(raw, *KEEPALIVE)
     return reader, writer
 
 

@@ -2,14 +2,11 @@
 
 import asyncio
 import os
-import signal
 import socket
 import threading
 import webbrowser
 from collections.abc import Callable
 from dataclasses import replace
-
-import uvloop
 
 from kajitori.api.errors import StatusError
 from kajitori.app.commands.why import kubeconfig_files
@@ -29,10 +26,10 @@ from kajitori.dashboard.params import Params
 from kajitori.dashboard.server import Dashboard, Settings
 from kajitori.host.kubectl import kubectl_path
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.system import event_loop, signals
+from kajitori.kit.system.console import has_desktop
 
 _ADDRESS = "127.0.0.1"
-_DESKTOP = ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
-"""Without one of these variables, Python would start a text browser in the terminal."""
 
 
 def serve_dashboard(
@@ -58,7 +55,7 @@ def serve_dashboard(
         read_only=read_only,
     )
     with _listen(port) as listener:
-        uvloop.run(_serve(cluster, settings, listener, show_url, browser and any(map(os.environ.get, _DESKTOP))))
+        event_loop.run(_serve(cluster, settings, listener, show_url, browser and has_desktop()))
 
 
 def _listen(port: int) -> socket.socket:
@@ -86,8 +83,7 @@ async def _serve(
         is_first = False
 
     stopped = asyncio.Event()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(number, stopped.set)
+    signals.on_signal((signals.SIGINT, signals.SIGTERM), lambda _: stopped.set())
     async with Dashboard(cluster, settings).serving(listener, announce):
         try:
             await ping(cluster, Params({}))

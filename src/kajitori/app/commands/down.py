@@ -26,6 +26,8 @@ from kajitori.datadir.locks import (
 from kajitori.datadir.record import BrokenRecord, ClusterRecord, read_record
 from kajitori.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
 from kajitori.host.service_unit import Service
+from kajitori.kit.system.console import kill_command
+from kajitori.kit.system.users import is_root
 
 
 def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> Stopped:
@@ -36,7 +38,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
         return Stopped(time.monotonic() - began, None, [])
     record = _record(layout)
     nodes = sorted({*layout.node_folders(), *record.node_names})
-    if nodes and os.geteuid() != 0:
+    if nodes and not is_root():
         raise CommandError(f"only root can stop the nodes of {root}: sudo kajitori down --data-dir {root}")
     if purge and nodes:
         from kajitori.nodes.teardown import check_purgeable
@@ -73,6 +75,8 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
         left = data_dir.remove(layout, keep_record=bool(failure), keep_volumes=keep_volumes) if purge else []
     finally:
         os.close(held)
+    if layout.lock.name in left:  # some file systems list a deleted file until it is closed
+        left = data_dir.remove(layout, keep_record=bool(failure), keep_volumes=keep_volumes)
     if failure:
         raise CommandError(f"the cluster in {root} was not stopped completely: {failure}; run this again")
     return Stopped(time.monotonic() - began, layout.volumes if purge and layout.volumes.exists() else None, left)
@@ -80,7 +84,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
 
 def _stop_deleted(layout: Layout) -> None:
     """Stop the nodes of a cluster whose data directory was deleted while they ran. Raises CommandError."""
-    nodes = [path.name for path in layout.runtime.glob("*/")] if os.geteuid() == 0 else []
+    nodes = [path.name for path in layout.runtime.glob("*/")] if is_root() else []
     if not nodes:
         raise CommandError(f"there is no cluster in {layout.root}, so there is nothing to stop: check --data-dir")
     if last_on_host() == layout.root and (pid := host_holder()) is not None:
@@ -137,8 +141,8 @@ def _end_supervisor(pid: int, limit_s: float) -> None:
         raise CommandError(f"the cluster belongs to another user (pid {pid}): run this as root (sudo)") from error
     if not gone:
         raise CommandError(
-            f"the supervisor (pid {pid}) did not stop within {limit_s:.0f} s: kill it with `kill -9 {pid}`, then run "
-            "this again"
+            f"the supervisor (pid {pid}) did not stop within {limit_s:.0f} s: kill it with `{kill_command(pid)}`, "
+            "then run this again"
         )
 
 

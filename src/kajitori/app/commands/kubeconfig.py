@@ -31,7 +31,7 @@ def kubeconfig_text(data_dir: Path, server: str) -> str:
             f"the API server's certificate is not valid for {host}: stop the cluster, and start it with `kajitori up "
             f"--tls-san {host}`"
         )
-    document = yaml.safe_load(layout.kubeconfig.read_text())
+    document = yaml.safe_load(layout.kubeconfig.read_text("utf-8"))
     cluster = document["clusters"][0]["cluster"]
     cluster["server"] = url
     others = (

@@ -21,9 +21,10 @@ from kajitori.cli.reports import MergedContext
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import require_server
 from kajitori.host.service_unit import USUAL
-from kajitori.host.user import User, acting_as, invoking_user
+from kajitori.host.user import invoking_user
 from kajitori.host.user_kubeconfig import LISTS, Document, editing, read_document
 from kajitori.kit.files import replace_file
+from kajitori.kit.system.users import User, acting_as
 from kajitori.sandbox.registry import registered
 
 EXTENSION = "kajitori.io/cluster"
@@ -43,7 +44,7 @@ def merge_kubeconfig(data_dir: Path, name: str, server: str) -> MergedContext:
     """Add the context `name`, or refresh its credentials. Raises CommandError, OSError."""
     layout, user = Layout(data_dir), invoking_user()
     require_server(layout)
-    own = load_yaml(kubeconfig_text(data_dir, server) if server else layout.kubeconfig.read_text())
+    own = load_yaml(kubeconfig_text(data_dir, server) if server else layout.kubeconfig.read_text("utf-8"))
     name, cluster = name or _default_name(data_dir), f"{socket.gethostname()}:{data_dir}"
     merges = _read_merges(layout)
     ours = {cluster, *(merge.cluster for merge in merges)}

@@ -123,5 +123,5 @@ class LogReader:
 
 
 def _lines(path: Path) -> Iterator[str]:
-    with suppress(FileNotFoundError), path.open(errors="replace") as file:
+    with suppress(FileNotFoundError), path.open(encoding="utf-8", errors="replace") as file:
         yield from (line if line.endswith("\n") else f"{line}\n" for line in file)

@@ -1,7 +1,6 @@
 """Adds and removes nodes while a cluster runs. The other nodes and their pods are not disturbed."""
 
 import asyncio
-import fcntl
 import os
 import time
 from collections.abc import Iterator
@@ -31,6 +30,8 @@ from kajitori.host.doctor import reject_missing
 from kajitori.host.processes import READ_AGAIN, handles, read_state
 from kajitori.kit.clock import SystemClock, within
 from kajitori.kit.linux import process_exit
+from kajitori.kit.system.locks import locked_directory
+from kajitori.kit.system.users import is_root
 from kajitori.network.errors import NetworkError
 from kajitori.network.podnet.host import prepare_host
 from kajitori.nodes.deregistration import forget_server, let_go
@@ -90,7 +91,7 @@ def _reject_what_cannot_change(layout: Layout, before: ClusterRecord, after: Clu
         )
     if FIRST not in after.node_names:
         raise CommandError(f"{FIRST} is this machine and cannot be removed: stop the cluster with `kajitori down`")
-    if os.geteuid() != 0:
+    if not is_root():
         raise CommandError("real nodes need root: run this with sudo")
     if not handles(supervisor_of(layout), READ_AGAIN):
         raise CommandError(f"this cluster was started by an older version, which cannot change its nodes: {restart}")
@@ -98,16 +99,13 @@ def _reject_what_cannot_change(layout: Layout, before: ClusterRecord, after: Clu
 
 @contextmanager
 def _alone(layout: Layout) -> Iterator[None]:
-    folder = os.open(layout.root, os.O_RDONLY)
     try:
-        fcntl.flock(folder, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        yield
+        with locked_directory(layout.root, wait=False):
+            yield
     except BlockingIOError as error:
         raise CommandError(
             f"another command is changing the nodes of {layout.root}: try again when it is done"
         ) from error
-    finally:
-        os.close(folder)
 
 
 def _notify_supervisor(layout: Layout, record: ClusterRecord) -> None:

@@ -1,7 +1,6 @@
 """The checks before a cluster starts. Each raises CommandError, and imports only what the given options need."""
 
 import asyncio
-import os
 from pathlib import Path
 
 from kajitori.app.settings.apiserver_processes import check_processes
@@ -19,6 +18,7 @@ from kajitori.etcd.member import program
 from kajitori.host.doctor import reject_missing
 from kajitori.host.processes import end_orphans
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.system.users import is_root
 
 
 def stored_record(layout: Layout) -> ClusterRecord | None:
@@ -113,7 +113,7 @@ def check_host(layout: Layout, record: ClusterRecord) -> None:
         raise CommandError(f"the disk is {full}, or choose another directory with --data-dir")
     if record.nodes:
         reject_missing_family(record)
-        if os.geteuid() != 0:
+        if not is_root():
             raise CommandError(
                 "real nodes need root (containers, network namespaces, nftables): "
                 "run `sudo kajitori up`, or only the control plane with `kajitori up --nodes 0`"

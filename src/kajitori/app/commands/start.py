@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from pathlib import Path
 
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
@@ -11,6 +12,7 @@ from kajitori.datadir.record import ClusterRecord
 from kajitori.etcd.member import known_members
 from kajitori.host.service_unit import WITHIN_SERVICE, Service
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.system.foreground import replace_process
 from kajitori.supervisor.background import start_in_background
 from kajitori.supervisor.forking import become, can_fork, execute_command, fork_command
 from kajitori.supervisor.progress import next_steps
@@ -53,7 +55,7 @@ def start(
     command.append("--service" if within_service else "--foreground")
     if in_place:
         become(command)
-    os.execv(command[0], command)
+    replace_process(Path(command[0]), command, os.environ)
 
 
 def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:

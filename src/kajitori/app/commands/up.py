@@ -25,6 +25,7 @@ from kajitori.datadir.network_options import checked_domain
 from kajitori.datadir.record import ETCD, ClusterRecord, Role, require_record, write_record
 from kajitori.datadir.sandbox import this_sandbox
 from kajitori.etcd.member import member_address, member_name, peer_url, permit_birth
+from kajitori.host.linux_features import require_linux
 from kajitori.host.service_unit import Service
 from kajitori.sandbox.registry import registered
 
@@ -37,6 +38,7 @@ def up(options: UpOptions, *, in_place: bool = False) -> None:
         _change_service(layout, wanted=options.service)
     before = stored_record(layout)
     record = _wanted_record(layout, before, options)
+    _require_system(record)
     if before is not None and is_running(layout) and record.node_numbers != before.node_numbers:
         from kajitori.app.commands.nodes import change_nodes
 
@@ -48,6 +50,15 @@ def up(options: UpOptions, *, in_place: bool = False) -> None:
         _check(layout, record)
         record = _prepare(layout, before, record, admin_key, secure_defaults=options.secure_defaults)
     start(layout, record, detach=options.detach, wait=options.wait, service=bool(options.service), in_place=in_place)
+
+
+def _require_system(record: ClusterRecord) -> None:
+    if record.nodes:
+        require_linux("a real node", "run `kajitori up --nodes 0 --simulated-nodes 1`")
+    if record.runs_etcd:
+        require_linux("--store etcd", "use `--store sqlite`")
+    if record.apiserver_processes > 1:
+        require_linux("--apiserver-processes")
 
 
 def _as_one_of_several(layout: Layout, record: ClusterRecord, options: UpOptions) -> ClusterRecord:

@@ -312,7 +312,7 @@ async def _announce(server: DnsServer, announcer: Announcer) -> None:
     await announcer.run(server.port)
 
 
-async def _node_ready(cache: Cache, name: str, since_s: float, has_pod_network: bool) -> None:
+async def _node_ready(cache: Cache, name: str, since_s: float, has_pod_network: bool = True) -> None:
     """Return when the Node is Ready according to a heartbeat of this run, not of an earlier one. Without a pod
     network any heartbeat counts: the user installs a CNI plugin afterwards."""
     nodes, ready = cache.informer(NODE, field_selector=f"metadata.name={name}"), asyncio.Event()

@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import signal
 import sys
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
@@ -11,6 +10,7 @@ from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.datadir.failure import about_file, one_line
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import require_record
+from kajitori.host.linux_features import require_linux
 from kajitori.host.open_files import open_as_many_files_as_allowed
 from kajitori.host.processes import worker_name
 from kajitori.host.readiness import die_with_parent
@@ -18,6 +18,7 @@ from kajitori.host.worker import this_worker
 from kajitori.kit import log
 from kajitori.kit.gc_pauses import logged_collections
 from kajitori.kit.held_modules import hold_modules
+from kajitori.kit.system import event_loop, signals
 
 Run = Callable[[ComponentOptions, asyncio.Event], Awaitable[None]]
 """Runs a component until the event is set."""
@@ -37,8 +38,8 @@ logger = logging.getLogger("kajitori.app")
 
 def run_component(component: str, options: ComponentOptions) -> None:
     """Raises CommandError when the component cannot start."""
-    import uvloop
-
+    if component in ("node", "etcd"):
+        require_linux(f"the component {component}")
     if component == "scheduler":
         from kajitori.app.settings.scheduler import reaching, write_configuration
 
@@ -75,7 +76,7 @@ def run_component(component: str, options: ComponentOptions) -> None:
         f"kajitori.{package}" for package in _PACKAGES.get(component, ()) if f"kajitori.{package}" in sys.modules
     )
     try:
-        uvloop.run(_until_signal(run, options))
+        event_loop.run(_until_signal(run, options))
     except CommandError as error:
         logger.error("%s", error)
         raise
@@ -116,8 +117,6 @@ def _runner(component: str, layout: Layout) -> Run:
 
 async def _until_signal(run: Run, options: ComponentOptions) -> None:
     stopping = asyncio.Event()
-    loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stopping.set)
-    with logged_collections(loop.call_soon_threadsafe):
+    signals.on_signal((signals.SIGTERM, signals.SIGINT), lambda _: stopping.set())
+    with logged_collections(asyncio.get_running_loop().call_soon_threadsafe):
         await run(options, stopping)

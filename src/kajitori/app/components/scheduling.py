@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import signal
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
@@ -24,6 +23,7 @@ from kajitori.credentials.access import client_of
 from kajitori.credentials.identities import SCHEDULER
 from kajitori.datadir.flags import Flags
 from kajitori.kit.clock import Clock
+from kajitori.kit.system import signals
 from kajitori.scheduler.scheduler import Scheduler, scores_log
 
 log = logging.getLogger("kajitori.scheduler")
@@ -98,7 +98,7 @@ class Scheduling:
     async def _dump_on_signal(self) -> None:
         """On SIGUSR2, write the scheduler's state to the log, as upstream does."""
         asked = asyncio.Event()
-        asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, asked.set)
+        signals.on_signal((signals.SIGUSR2,), lambda _: asked.set())
         while True:
             await asked.wait()
             asked.clear()

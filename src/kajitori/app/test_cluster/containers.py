@@ -14,9 +14,10 @@ from kajitori.app.test_cluster.environment import environment_for
 from kajitori.cli.interface import CannotRun, CommandError
 from kajitori.cli.options.clusters import clusters_dir
 from kajitori.datadir.layout import Layout
-from kajitori.host.readiness import end_with_parent
 from kajitori.kit.interpreter import module_command
 from kajitori.kit.process_identity import read_running
+from kajitori.kit.system.foreground import signal_relay
+from kajitori.kit.system.processes import end_with_parent
 from kajitori.sandbox.launch import connect_or_start, wait_for_end
 from kajitori.sandbox.registry import register
 
@@ -82,11 +83,10 @@ def run_with_containers(
 ) -> int:
     """`kajitori test --containers`. Returns the command's exit code, as shells do. Raises CommandError."""
     from kajitori.app.test_cluster.server_flags import for_test_cluster
-    from kajitori.app.test_cluster.signal_witness import signal_witness
 
     with (
         container_cluster(nodes, for_test_cluster(apiserver), images) as layout,
-        signal_witness(_PASSED_ON) as reached_group,
+        signal_relay(_PASSED_ON) as pass_on,
     ):
         path = os.pathsep.join(filter(None, (os.environ.get("PATH"), sysconfig.get_path("scripts"))))
         environment = environment_for(layout.kubeconfig, os.environ) | {"PATH": path}
@@ -95,12 +95,9 @@ def run_with_containers(
         except OSError as error:
             raise CannotRun(command[0], error) from error
 
-        def pass_on(number: int, _frame: object) -> None:
-            with suppress(ProcessLookupError):
-                if not (reached_group(number) and os.getpgid(process.pid) == os.getpgrp()):
-                    process.send_signal(number)
-
         for number in _PASSED_ON:
-            signal.signal(number, pass_on)
+            signal.signal(
+                number, lambda received, _: pass_on(process.pid if process.returncode is None else 0, received)
+            )
         code = process.wait()
     return code if code >= 0 else 128 - code

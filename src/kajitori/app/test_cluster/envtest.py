@@ -10,7 +10,6 @@ SQLite store, so that an API server that is started again with the same etcd fin
 import hashlib
 import http.server
 import os
-import shlex
 import sys
 import tempfile
 import urllib.request
@@ -22,13 +21,11 @@ from kajitori.app.test_cluster.server_flags import RUNTIME_CONFIG, checked, flag
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.cli.options.apiserver import APISERVER
 from kajitori.kit.files import replace_file
+from kajitori.kit.system.files import program_launcher, program_name, python_launcher
 
-PROGRAMS = ("etcd", "kube-apiserver")
+PROGRAMS = {"etcd": "etcd_main", "kube-apiserver": "apiserver_main"}
+"""The function of this module that each program calls."""
 _DATA_DIR_PATH = "/kajitori/data-dir"
-_SCRIPT = """\
-#!/bin/sh
-exec {python} -P -m kajitori.app.test_cluster.envtest {program} "$@"
-"""
 _ADDRESSES = ("advertise-address", "bind-address")
 _LOOPBACK = ("", "127.0.0.1", "localhost")
 _OWN = (*_ADDRESSES, "cert-dir", "etcd-servers", "secure-port")
@@ -46,11 +43,11 @@ def write_programs() -> Path:
     folder = cache_folder().parent / "envtest" / hashlib.sha256(sys.prefix.encode()).hexdigest()[:8]
     folder = folder.absolute()
     folder.mkdir(parents=True, exist_ok=True)
-    for program in PROGRAMS:
-        replace_file(
-            folder / program, _SCRIPT.format(python=shlex.quote(sys.executable), program=program).encode(), 0o755
-        )
-    replace_file(folder / "kubectl", f'#!/bin/sh\nexec {shlex.quote(str(kubectl_path()))} "$@"\n'.encode(), 0o755)
+    programs = {name: python_launcher(__name__, function) for name, function in PROGRAMS.items()}
+    for name, content in (programs | {"kubectl": program_launcher(kubectl_path())}).items():
+        path = folder / program_name(name)
+        if not (os.access(path, os.X_OK) and path.read_bytes() == content):  # another test suite may be running it
+            replace_file(path, content, 0o755)
     return folder
 
 
@@ -121,8 +118,15 @@ def _store_of(servers: str) -> str:
         return "etcd://" + ",".join(urlsplit(server).netloc for server in servers.split(","))
 
 
-def main() -> None:
-    program, *arguments = sys.argv[1:]
+def etcd_main() -> None:
+    main("etcd", *sys.argv[1:])
+
+
+def apiserver_main() -> None:
+    main("kube-apiserver", *sys.argv[1:])
+
+
+def main(program: str, *arguments: str) -> None:
     if "--help" in arguments:  # envtest looks there for flags that come and go with versions
         names = [*_OWN, RUNTIME_CONFIG, *(option.name for option in APISERVER.options)]
         sys.stdout.writelines(f"  --{name}\n" for name in names)
@@ -135,5 +139,5 @@ def main() -> None:
         os._exit(130)
 
 
-if __name__ == "__main__":
-    main()
+if __name__ == "__main__":  # in the programs that earlier releases wrote
+    main(*sys.argv[1:])

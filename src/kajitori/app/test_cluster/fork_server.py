@@ -10,31 +10,41 @@ Requests are lines on standard input, responses are lines on standard output, bo
 
 A cluster ends when it gets SIGTERM, and all of them end with the fork server, which ends at an empty line or with
 its standard input.
+
+On a system without forks, each cluster is a new interpreter. One is started ahead of time, and waits for its request.
 """
 
 import asyncio
 import gc
 import json
+import logging
 import os
 import shutil
 import signal
+import subprocess
 import sys
 import time
+from collections.abc import Iterator
+from functools import partial
+from itertools import takewhile
 from pathlib import Path
-from typing import Any
-
-import uvloop
+from typing import Any, NoReturn
 
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG
 from kajitori.datadir.failure import one_line
-from kajitori.host.readiness import end_with_parent
 from kajitori.kit import log
+from kajitori.kit.interpreter import module_command
+from kajitori.kit.system import event_loop, signals
+from kajitori.kit.system.children import fork, has_ended, spawn
+from kajitori.kit.system.processes import end_with_parent
+from kajitori.kit.system.support import FORKS
 from kajitori.sim.groups import Nodes
 from kajitori.storage.memory import MemoryStorage
 
 LOG = "clusters.log"
-"""The file in the directory to which all clusters write."""
+"""The file in the directory to which all forks write."""
+_ONE = "--one"
 
 
 async def _ripe(keys: Keys, nodes: Nodes) -> MemoryStorage:
@@ -46,7 +56,7 @@ async def _ripe(keys: Keys, nodes: Nodes) -> MemoryStorage:
 
 async def _live(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[str, Any]) -> None:
     stopping = asyncio.Event()
-    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
+    signals.on_signal((signals.SIGTERM,), lambda _: stopping.set())
     async with scratch_cluster(
         keys, storage, nodes=request["nodes"], port=request.get("port", 0), apiserver=request.get("apiserver", ())
     ) as cluster:
@@ -62,16 +72,12 @@ def _respond(**fields: Any) -> None:
     os.write(sys.stdout.fileno(), json.dumps(fields).encode() + b"\n")
 
 
-def _fork(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[str, Any]) -> int:
-    """Returns the pid of the new cluster."""
-    if pid := os.fork():
-        return pid
+def _serve_one(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[str, Any]) -> NoReturn:
     code = 0
     try:
         end_with_parent()
-        signal.signal(signal.SIGINT, signal.SIG_IGN)
         os.dup2(os.open(os.devnull, os.O_RDONLY), sys.stdin.fileno())
-        uvloop.run(_live(folder, keys, storage, request))
+        event_loop.run(_live(folder, keys, storage, request))
     except BaseException as error:
         _respond(id=request["id"], error=one_line(error))
         code = 1
@@ -79,30 +85,63 @@ def _fork(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[str, A
         os._exit(code)
 
 
-def _has_ended(pid: int, flags: int = os.WNOHANG) -> bool:
-    return os.waitpid(pid, flags)[0] == pid
+def _requests() -> Iterator[dict[str, Any]]:
+    for line in takewhile(str.strip, sys.stdin):
+        yield {"nodes": 1} | json.loads(line)
+
+
+def _fork_clusters(folder: Path, keys: Keys) -> None:
+    ripe: dict[str, MemoryStorage] = {}
+    clusters: set[int] = set()
+    for request in _requests():
+        nodes = json.dumps(request["nodes"])
+        if nodes not in ripe:
+            ripe[nodes] = event_loop.run(_ripe(keys, request["nodes"]))
+            gc.freeze()  # a collection in a fork would copy the pages that all share
+            gc.enable()
+        clusters = {pid for pid in clusters if not has_ended(pid)}
+        if not (pid := fork()):
+            _serve_one(folder, keys, ripe[nodes], request)
+        clusters.add(pid)
+    for pid in clusters:
+        signals.send(pid, signals.SIGTERM)
+    for pid in clusters:
+        has_ended(pid, wait=True)
+
+
+def _spawn_clusters(folder: Path) -> None:
+    command = module_command("kajitori.app.test_cluster", str(folder), _ONE)
+    start = partial(spawn, command, stdin=subprocess.PIPE, stdout=sys.stdout, stderr=sys.stderr)
+    clusters = [start()]
+    for request in _requests():
+        waiting = clusters[-1].popen
+        assert waiting.stdin is not None
+        try:
+            with waiting.stdin:
+                waiting.stdin.write(json.dumps(request).encode() + b"\n")
+        except OSError:
+            _respond(id=request["id"], error="its process exited")
+        clusters = [*(each for each in clusters if each.popen.poll() is None), start()]
+    for each in clusters:
+        each.send_signal(signals.SIGTERM)
+    for each in clusters:
+        each.wait()
 
 
 def main() -> None:
-    folder = Path(sys.argv[1])
-    log.configure(file=folder / LOG)
-    keys = Keys.made_in(folder / "pki", time.time())
-    ripe: dict[str, MemoryStorage] = {}
+    folder, is_cluster = Path(sys.argv[1]), _ONE in sys.argv[2:]
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # a Ctrl-C in the terminal is for the tests, which then end this
-    clusters: set[int] = set()
-    for line in sys.stdin:
-        if not line.strip():
-            break
-        request = json.loads(line)
-        nodes = json.dumps(request.setdefault("nodes", 1))
-        if nodes not in ripe:
-            ripe[nodes] = uvloop.run(_ripe(keys, request["nodes"]))
-            gc.freeze()  # a collection in a fork would copy the pages that all share
-            gc.enable()
-        clusters = {pid for pid in clusters if not _has_ended(pid)}
-        clusters.add(_fork(folder, keys, ripe[nodes], request))
-    for pid in clusters:
-        os.kill(pid, signal.SIGTERM)
-    for pid in clusters:
-        _has_ended(pid, 0)
+    log.configure(file=folder / (f"{os.getpid()}-{LOG}" if is_cluster else LOG))
+    keys = Keys.made_in(folder / "pki", time.time())
+    if is_cluster:
+        gc.freeze()
+        gc.enable()
+        for request in _requests():
+            _serve_one(folder, keys, MemoryStorage(), request)
+        return
+    if FORKS:
+        _fork_clusters(folder, keys)
+    else:
+        _spawn_clusters(folder)
+    logging.shutdown()
     shutil.rmtree(folder, ignore_errors=True)  # the tests may have been killed

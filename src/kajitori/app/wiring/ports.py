@@ -9,11 +9,11 @@ from kajitori.cli.interface import CommandError
 from kajitori.datadir.record import ClusterRecord
 from kajitori.etcd.member import CLIENT_PORT, METRICS_PORT, PEER_PORT
 from kajitori.host.component_ports import KUBELET_PORT
+from kajitori.kit.system.console import port_owner_command
+from kajitori.kit.system.sockets import bind_like_a_server
 from kajitori.network.family import IPV6, family_of
 
 EVERY_ADDRESS = "0.0.0.0"  # noqa: S104
-IP_FREEBIND = 15
-"""A Linux option missing in `socket`: bind an address before an interface has it (ip(7)). The bridge is made later."""
 
 _OTHER_ETCD = "stop that process (for Debian's etcd service: `systemctl disable --now etcd`)"
 
@@ -37,7 +37,7 @@ class Claim:
     def rejection(self, reason: str) -> CommandError:
         remedy = f"choose another with {self.option}" if self.option else self.remedy
         protocol = self.protocol.lower()
-        asking = f"ss -Hlnp{protocol[0]} 'sport = :{self.port}'"
+        asking = port_owner_command(protocol, self.port)
         return CommandError(
             f"{protocol} port {self.port} of {self.whose} is in use ({reason}): find the process with `{asking}`, "
             f"then {remedy}"
@@ -79,13 +79,10 @@ def reject_taken_ports(wanted: Iterable[Claim]) -> None:
 def _reject_if_taken(claim: Claim) -> None:
     family = family_of(claim.address)
     with socket.socket(family.socket, claim.kind) as probe:
-        if claim.kind == socket.SOCK_STREAM:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         if family is IPV6:  # Each family has a socket of its own.
             probe.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-        probe.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)
         try:
-            probe.bind((claim.address, claim.port))
+            bind_like_a_server(probe, claim.address, claim.port)  # the bridge with its address is made later
         except OSError as error:
             if error.errno == errno.EACCES:
                 remedy = f", or choose another with {claim.option}" if claim.option else ""

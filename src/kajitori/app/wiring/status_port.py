@@ -2,9 +2,7 @@
 
 import asyncio
 import json
-import os
 import ssl
-import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -21,6 +19,7 @@ from kajitori.datadir.record import read_record
 from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Metrics
+from kajitori.kit.files import private_copy
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Request, Response
 from kajitori.kit.version import VERSION, build_info
@@ -110,10 +109,8 @@ def _tls(settings: PortSettings, access: Callable[[], ClusterAccess]) -> ssl.SSL
             assert settings.certificate is not None
             context.load_cert_chain(settings.certificate, settings.key)
         else:
-            # The ssl module loads a key only from a file; this one is private and deleted at once.
-            with tempfile.NamedTemporaryFile(prefix="kajitori-") as file:
-                os.write(file.fileno(), own)
-                context.load_cert_chain(file.name)
+            with private_copy(own) as pair:
+                context.load_cert_chain(pair)
         if settings.client_cas:
             context.load_verify_locations(settings.client_cas)
         elif ca := _ca(access):

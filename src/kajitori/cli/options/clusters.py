@@ -5,13 +5,14 @@ import re
 from pathlib import Path
 
 from kajitori.cli.interface import CommandError
+from kajitori.kit.system.users import is_root
 
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
 def usual_data_dir() -> Path:
     """`/var/lib/kajitori` for root, the XDG state directory for other users."""
-    if os.geteuid() == 0:
+    if is_root():
         return Path("/var/lib/kajitori")
     state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
     return Path(state) / "kajitori"

@@ -38,7 +38,7 @@ def read_config(file: Path, context: click.Context) -> dict[str, Any]:
 
 def _document(file: Path) -> dict[str, Any]:
     try:
-        text = file.read_text()
+        text = file.read_text("utf-8")
         documents, repeated = load_yaml_documents(text), repeated_keys(text.encode())
     except (YamlError, UnicodeDecodeError) as error:
         raise CommandError(f"{file}: invalid YAML: {error}") from error

@@ -1,24 +1,24 @@
 """Runs each policy and seed in a process of its own, so that no plugin can affect another run.
 
-Processes are forked: a plugin that a notebook defines needs no module, and every run starts from the same state.
+Each process gets a copy of the experiment: a plugin that a notebook defines needs no module, and every run starts
+from the same state.
 """
 
 import gc
-import multiprocessing
-import os
 import signal
 import sys
 import time
-import warnings
 from collections import deque
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import dataclass
-from multiprocessing.connection import Connection, wait
+from multiprocessing.connection import wait
 from multiprocessing.process import BaseProcess
-from types import FrameType
+from pickle import PicklingError
 
 from kajitori.kit.interpreter import YOUNG_MAX
+from kajitori.kit.system.signals import cpu_alarm
+from kajitori.kit.system.workers import Connection, start_worker
 from kajitori.lab.engine.simulation import RunFailed, simulate
 from kajitori.lab.inputs.experiment import Experiment
 from kajitori.lab.inputs.policies import Policy, described
@@ -37,10 +37,6 @@ class _Worker:
     share: float = 0.0
 
 
-def cores() -> int:
-    return len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
-
-
 def run_all(
     experiment: Experiment, jobs: int, on_progress: Callable[[float], None]
 ) -> Generator[RunResult | RunFailure, None, None]:
@@ -48,21 +44,24 @@ def run_all(
 
     `on_progress` is called with the finished share of all runs. Closing the iterator ends the remaining processes.
     """
-    context = multiprocessing.get_context("fork")
     waiting = deque((policy, seed) for seed in experiment.seeds for policy in experiment.policies)
     total = len(waiting)
     workers: dict[Connection, _Worker] = {}
     try:
         while waiting or workers:
             while waiting and len(workers) < jobs:
-                (policy, seed), (receiver, sender) = waiting.popleft(), context.Pipe(duplex=False)
-                process = context.Process(target=_work, args=(experiment, policy, seed, sender, [receiver, *workers]))
-                with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # notebooks have threads
-                    process.start()
-                workers[receiver] = _Worker(policy, seed, process)
-                sender.close()
-            for ready in wait(list(workers)):
-                assert isinstance(ready, Connection)
+                policy, seed = waiting.popleft()
+                try:
+                    process, receiver = start_worker(
+                        _work, (experiment, policy, seed), others=workers, modules=policy.modules
+                    )
+                except PicklingError as error:
+                    yield RunFailure(
+                        policy.name, seed, f"it cannot be copied to a process ({error}){_suspects(policy)}"
+                    )
+                else:
+                    workers[receiver] = _Worker(policy, seed, process)
+            for ready in wait(list(workers)) if workers else ():
                 message = _receive(ready, workers[ready])
                 if isinstance(message, float):
                     workers[ready].share = message
@@ -98,17 +97,14 @@ def _suspects(policy: Policy) -> str:
     return f"; check what these plugins do and return: {', '.join(own)}" if own else ""
 
 
-def _stalled(_signal: int, _frame: FrameType | None) -> None:
+def _stalled() -> None:
     raise TimeoutError(f"virtual time has not advanced for {STALL_S:g} s of CPU time")
 
 
-def _work(experiment: Experiment, policy: Policy, seed: int, sender: Connection, inherited: list[Connection]) -> None:
-    for connection in inherited:
-        connection.close()  # so that this process ends at its next message if the parent is killed
+def _work(sender: Connection, experiment: Experiment, policy: Policy, seed: int) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    signal.signal(signal.SIGVTALRM, _stalled)
-    signal.setitimer(signal.ITIMER_VIRTUAL, STALL_S)
+    restart_alarm = cpu_alarm(STALL_S, _stalled)
     gc.freeze()
     gc.set_threshold(YOUNG_MAX, 20, 100)
     gc.enable()
@@ -118,7 +114,7 @@ def _work(experiment: Experiment, policy: Policy, seed: int, sender: Connection,
         nonlocal reported_s
         if time.monotonic() - reported_s > REPORT_EVERY_S:
             reported_s = time.monotonic()
-            signal.setitimer(signal.ITIMER_VIRTUAL, STALL_S)
+            restart_alarm()
             sender.send(share)
 
     result: RunResult | RunFailure

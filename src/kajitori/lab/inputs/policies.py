@@ -3,8 +3,9 @@
 import importlib
 import re
 import sys
+import sysconfig
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -35,9 +36,21 @@ class Policy:
             raise entry.error("name", f"{self.name!r}: use at most 63 letters, digits, spaces and - _ . +")
         self._entry, self._directory, self._files = entry, directory, files
         self._aliases: dict[Any, str] = {}
+        self._factories: dict[str, _Factory] = {}
         self._scoring, used = self._listed("score"), self._listed("use")
         self._document = self._profile_document([*self._scoring, *used])
         self.profile()
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        """A copy in another interpreter must find its plugins by their aliases too."""
+        vars(self).update(state)
+        for attribute, factory in self._factories.items():
+            factory.install(attribute)
+
+    @property
+    def modules(self) -> Iterable[ModuleType]:
+        """The experiment's plugin files, which cannot be imported by name."""
+        return self._files.values()
 
     def profile(self) -> Profile:
         """A new profile with new instances of its plugins."""
@@ -108,9 +121,9 @@ class Policy:
         if not issubclass(kind, Plugin):
             raise section.error(field, f"{given!r} is not a plugin: name a class that derives from Score or Filter")
         if given not in self._aliases:
-            kind.name = kind.name or kind.__name__
             attribute = f"plugin{len(vars(_FACTORIES))}_"
-            setattr(_FACTORIES, attribute, _Factory(found, lambda why: section.error(field, why)))
+            self._factories[attribute] = _Factory(found, lambda why: section.error(field, why))
+            self._factories[attribute].install(attribute)
             self._aliases[given] = f"{__name__}.factories:{attribute}"
         return self._aliases[given]
 
@@ -144,7 +157,16 @@ class _Factory:
     """Makes a plugin from its class; an instance stands for itself."""
 
     def __init__(self, plugin: Plugin | type[Plugin], error: Callable[[str], BadConfiguration]) -> None:
-        self._plugin, self._error, self.name = plugin, error, plugin.name
+        self._plugin, self._error = plugin, error
+
+    @property
+    def name(self) -> str:
+        return self._plugin.name
+
+    def install(self, attribute: str) -> None:
+        kind = self._plugin if isinstance(self._plugin, type) else type(self._plugin)
+        kind.name = kind.name or kind.__name__
+        setattr(_FACTORIES, attribute, self)
 
     def __call__(self, **arguments: Any) -> Plugin:
         if isinstance(self._plugin, Plugin):
@@ -161,7 +183,7 @@ def described(error: BaseException) -> str:
     """The exception in one line, with the last place in its traceback that is the user's own code."""
     if isinstance(error, SyntaxError):
         return f"SyntaxError: {error.msg} ({error.filename}:{error.lineno})"
-    libraries = (str(Path(__file__).parents[2]), sys.prefix, sys.base_prefix + "/lib", "<frozen")
+    libraries = (str(Path(__file__).parents[2]), sys.prefix, sysconfig.get_path("stdlib"), "<frozen")
     frames = [each for each in traceback.extract_tb(error.__traceback__) if not each.filename.startswith(libraries)]
     where = f" ({frames[-1].filename}:{frames[-1].lineno} in {frames[-1].name})" if frames else ""
     return f"{type(error).__name__}: {' '.join(str(error).split())[:500]}{where}"

@@ -16,9 +16,9 @@ from pathlib import Path
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.kit.cache import BoundedCache
-from kajitori.kit.files import short_path
 from kajitori.kit.http_messages import Request, head_of, read_request
 from kajitori.kit.http_parser import BadMessage
+from kajitori.kit.system.sockets import short_path
 from kajitori.network.envoy.resources.filters import AUTH_SOCKET
 from kajitori.network.envoy.resources.settings import BasicAuth
 from kajitori.network.ingress.passwords import is_password, read_users

@@ -7,13 +7,12 @@ start, and mounts that were hidden all the same are brought back.
 """
 
 import contextlib
-import fcntl
-import os
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.kit.mounts import MOUNTINFO, MS_BIND, MS_MOVE, MS_REC, MS_SHARED, mount, unmount
+from kajitori.kit.system.locks import locked_directory
 from kajitori.network.errors import NetworkError
 from kajitori.network.kernel.netns import NETNS_DIRECTORY
 
@@ -90,12 +89,8 @@ def tidy_netns_mounts() -> tuple[str, ...]:
 def _alone() -> Iterator[None]:
     """Locks the folder: a command and a node agent may call this at the same time."""
     TEMPORARY_MOUNT.parent.mkdir(parents=True, exist_ok=True)
-    folder = os.open(TEMPORARY_MOUNT.parent, os.O_RDONLY)
-    try:
-        fcntl.flock(folder, fcntl.LOCK_EX)
+    with locked_directory(TEMPORARY_MOUNT.parent):
         yield
-    finally:
-        os.close(folder)
 
 
 def _tidy() -> tuple[str, ...]:

@@ -5,8 +5,8 @@ import json
 from pathlib import Path
 
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.files import short_path
 from kajitori.kit.http_parser import BadMessage, fetch
+from kajitori.kit.system.sockets import short_path
 from kajitori.network.errors import NetworkError
 
 ADMIN_SOCKET, OLD_ADMIN_SOCKET = "admin.sock", "admin-before.sock"

@@ -1,0 +1,29 @@
+"""The features of this operating system."""
+
+import os
+import sys
+
+_ALTERNATIVES = {
+    "darwin": "on macOS, use a Linux virtual machine (Lima, Multipass)",
+    "win32": "on Windows, use WSL 2 (`wsl --install`)",
+}
+
+HAS_CONTAINERS = sys.platform == "linux"
+FORKS = sys.platform == "linux"
+"""Whether a fork can continue to run Python. Windows has none, and the system libraries of macOS do not survive one."""
+
+
+def linux_alternative() -> str:
+    """How to get Linux, for features that need its kernel. Empty on Linux."""
+    system = sys.platform
+    return "" if system == "linux" else _ALTERNATIVES.get(system, "use a Linux virtual machine")
+
+
+def description() -> str:
+    """The system's name, release and architecture."""
+    if sys.platform == "win32":
+        version = sys.getwindowsversion()
+        return f"Windows {version.major}.{version.minor}.{version.build} {os.environ.get('PROCESSOR_ARCHITECTURE', '')}"
+    else:
+        system = os.uname()
+        return f"{system.sysname} {system.release} {system.machine}"

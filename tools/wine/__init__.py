@@ -1,0 +1,1 @@
+"""Runs tests with a Windows CPython under Wine."""
