@@ -6,11 +6,14 @@ import shutil
 
 import pytest
 
+from kajitori.api.kinds import core
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.testing.simulated import simulated_cluster
+from kajitori.why.objects import explain_object
 from kajitori.why.view import View
 from tests.why.catalogue import later, objects
+from tests.why.catalogue.manifests import claim, volume
 from tests.why.catalogue.runner import run_case, shell
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("kubectl"), reason="needs kubectl")]
@@ -48,6 +51,24 @@ class SimulatedWorld:
 
 @pytest.mark.parametrize("case", [*objects.CASES, *later.CASES], ids=lambda case: case.name)
 def test_the_cause_is_found_and_its_fix_works(case, tmp_path):
+    in_world(lambda world: run_case(case, world), tmp_path)
+
+
+def test_a_stale_command_does_not_delete_a_claim_that_has_been_bound(tmp_path):
+    async def scenario(world):
+        await world.apply([claim("storageClassName: gp2")])
+        (cause,) = (await explain_object(world.view(), "pvc", "data", "default")).causes
+        await world.apply([volume("storageClassName: gp2")])
+        await world.wait(20)
+        bound = await world.client.get(core.PERSISTENT_VOLUME_CLAIM, "data", "default")
+        with pytest.raises(AssertionError, match="testing value /status/phase failed"):
+            await world.run(cause.command)
+        assert await world.client.get(core.PERSISTENT_VOLUME_CLAIM, "data", "default") == bound
+
+    in_world(scenario, tmp_path)
+
+
+def in_world(scenario, tmp_path):
     async def run():
         async with simulated_cluster(2, heartbeat_s=60, journal=True) as cluster:
             front = HttpServer(lambda request: cluster._server.respond(request, ADMIN), cluster.clock)
@@ -58,7 +79,7 @@ def test_the_cause_is_found_and_its_fix_works(case, tmp_path):
                 json.dumps({"clusters": clusters, "contexts": contexts, "current-context": "c"})
             )
             try:
-                await run_case(case, SimulatedWorld(cluster, tmp_path))
+                await scenario(SimulatedWorld(cluster, tmp_path))
             finally:
                 await front.drain(0)
 

@@ -4,7 +4,7 @@ import asyncio
 import subprocess
 from pathlib import Path
 
-from kajitori.api.kinds import apps
+from kajitori.api.kinds import apps, discovery
 from kajitori.testing.simulated import simulated_cluster
 from kajitori.why import reference
 from kajitori.why.facts.sockets import parse_sockets
@@ -53,6 +53,13 @@ async def test_the_examples_a_rollout_and_a_finished_job_are_no_findings(cluster
         assert found.ok, render_scan(found)
         states.add((await explain(cluster.client, "deploy", "web", "default", cluster.clock)).state)
     assert states == {"progressing", "healthy"}
+
+
+@in_cluster
+async def test_only_the_built_in_services_may_lack_both_a_selector_and_endpoints(cluster):
+    await cluster.apply(doc("Service", "own", "spec: {ports: [{port: 80}]}"))
+    await cluster.client.delete_collection(discovery.ENDPOINT_SLICE, "default")
+    assert [each.cause.root.name for each in (await scan(view_of(cluster))).findings] == ["own"]
 
 
 @in_cluster

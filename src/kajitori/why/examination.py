@@ -112,7 +112,7 @@ class Examination:
                 left_out += len(group)
             elif not (child := await self.explain(min(group, key=name_of))).ok:
                 found.append(replace(child, similar=len(group) - 1))
-            elif self._view.is_scan:
+            else:
                 self._view.notes += [each for each in child.notes if each not in self._view.notes]
         if left_out:
             self._view.note(f"{left_out} more objects were not examined")

@@ -60,7 +60,7 @@ def patch(obj: Object, edit: Edit) -> list[Command]:
 
 
 def recreate(obj: Object, edit: Edit) -> list[Command]:
-    """For fields that are immutable."""
+    """For fields that are immutable. The command fails if the object has been replaced or has changed its phase."""
 
     def for_creation(changed: Object) -> None:
         edit(changed)
@@ -72,7 +72,10 @@ def recreate(obj: Object, edit: Edit) -> list[Command]:
 
     if not _patch(obj, edit):
         return []
-    changing = ("patch", "--local", "-f", "-", "-o", "json", "--type=json", "-p", _json(_patch(obj, for_creation)))
+    seen = {"/metadata/uid": obj["metadata"].get("uid"), "/status/phase": (obj.get("status") or {}).get("phase")}
+    guards = [{"op": "test", "path": path, "value": value} for path, value in seen.items() if value]
+    operations = _json([*guards, *_patch(obj, for_creation)])
+    changing = ("patch", "--local", "-f", "-", "-o", "json", "--type=json", "-p", operations)
     return [Command([("get", *address(obj), "-o", "json"), changing, ("replace", "--force", "-f", "-")])]
 
 

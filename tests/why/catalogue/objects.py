@@ -159,6 +159,14 @@ _CONFIGURATION = [
 ]
 _CONTAINERS = [
     Case(
+        "ready-but-failing",
+        [[behave('image: "web:1", logs: "ERROR no table\\nERROR no table\\nERROR no table"'), app("image: 'web:1'")]],
+        "logged-errors/errors",
+        "no table",
+        [UPDATE],
+        in_scan=False,
+    ),
+    Case(
         "upper-case-image",
         [[behave("image: 'Shop/Web:1', waiting: InvalidImageName"), app("image: 'Shop/Web:1'")]],
         "image-pull/invalid",
@@ -406,9 +414,7 @@ _ADMISSION = [
     ),
 ]
 _WORKLOADS = [
-    Case(
-        "paused-rollout", [WEB, "rollout pause deployment/web", UPDATE], "workload-held/paused", "paused", in_scan=False
-    ),
+    Case("paused-rollout", [WEB, "rollout pause deployment/web", UPDATE], "workload-held/paused", "paused"),
     Case(
         "suspended-cronjob",
         [app(kind="CronJob", spec="schedule: '@daily', suspend: true")],

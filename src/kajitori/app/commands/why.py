@@ -1,6 +1,7 @@
 """Runs `kajitori why` with the user's kubeconfig, which may be that of any cluster."""
 
 import asyncio
+import gc
 import os
 import sys
 from collections.abc import Awaitable, Callable, Sequence
@@ -37,7 +38,11 @@ def why(options: WhyOptions, kind: str, name: str) -> Explanation:
 
 
 def why_scan(options: WhyOptions, *, all_namespaces: bool) -> Scan:
-    return _examine(options, lambda view, namespace: scan(view, "" if all_namespaces else namespace))
+    gc.disable()  # a scan keeps all that it reads, so collections would only traverse it again and again
+    try:
+        return _examine(options, lambda view, namespace: scan(view, "" if all_namespaces else namespace))
+    finally:
+        gc.enable()
 
 
 def why_url(options: WhyOptions, url: str) -> Chain:

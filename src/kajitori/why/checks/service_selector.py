@@ -12,6 +12,8 @@ from kajitori.why.kinds import is_a
 from kajitori.why.repairs import address, kubectl, patch, put, template_of
 from kajitori.why.view import Unreadable, View
 
+_BUILT_IN = (("kube-system", "kube-dns"), ("default", "kubernetes"))
+"""Kajitori's nodes respond for kube-dns themselves, and an API server on loopback publishes no endpoint."""
 _NONE = "no pod has the labels {selector}"
 
 
@@ -30,8 +32,7 @@ _NONE = "no pod has the labels {selector}"
 async def find(service: Object, view: View) -> Findings:
     selector, namespace = selector_of(service), namespace_of(service)
     if not selector:
-        # Kajitori's nodes respond at the address of kube-dns themselves.
-        needs_none = service["spec"].get("type") == "ExternalName" or key_of(service) == ("kube-system", "kube-dns")
+        needs_none = service["spec"].get("type") == "ExternalName" or key_of(service) in _BUILT_IN
         if not needs_none and not await ready_endpoints(service, view):
             yield Finding("no_selector")
         return

@@ -60,7 +60,7 @@ async def find(pod: Object, view: View) -> Findings:
             "no_fit", {"error": error, "change": change}, commands=commands, state=state if is_open else "broken"
         )
     elif response:
-        yield Finding("queued", state=state)
+        yield Finding("queued", state="progressing")
     else:
         name = spec.get("schedulerName")
         commands = await edit_pods(view, pod, lambda each: each.update(schedulerName="default-scheduler"))

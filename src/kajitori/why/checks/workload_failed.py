@@ -1,7 +1,7 @@
 """A Job has failed, a rollout has exceeded its deadline, no node can run a DaemonSet, or no controller acts."""
 
 from kajitori.api.kinds import apps, batch
-from kajitori.api.meta import Object, condition_is, condition_of
+from kajitori.api.meta import Object, condition_is, condition_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import pairs
 from kajitori.why.facts.status import state_since, status_of
@@ -43,4 +43,6 @@ async def find(workload: Object, view: View) -> Findings:
             state=state_since(workload["metadata"]["creationTimestamp"], view.now_s),
         )
     elif is_a(workload, apps.DAEMON_SET) and not status.get("desiredNumberScheduled"):
+        if view.is_scan and namespace_of(workload) == "kube-system":  # distributions ship some for optional hardware
+            return
         yield Finding("no_node", {"selector": pairs(template_of(workload)["spec"].get("nodeSelector") or {}) or "none"})
