@@ -16,6 +16,7 @@ PYTHON = "3.12"
 TESTS = (
     *("tests/portable", "tests/history", "tests/scheduler", "tests/sim"),
     *("tests/lab/test_experiment.py", "tests/lab/test_modes.py", "tests/lab/test_plugins.py"),
+    "--ignore=tests/sim/test_volumes.py",  # it imports the real kubelet
     "--deselect=tests/scheduler/test_decision_log.py",  # it asserts a file mode
     "--deselect=tests/sim/test_pod_status.py::test_rule_error_has_its_position",  # and this one the slashes of a path
 )
