@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from tools.harness.builds import BuildError
-from tools.vm import disks
+from tools.vm import disks, rootless
 from tools.vm.disks import VmError
 from tools.vm.guest import Guest, has_kvm
 from tools.vm.images import write_images
@@ -32,11 +32,12 @@ def _options() -> argparse.Namespace:
         "--cgroup-driver", choices=("cgroupfs", "systemd"), default="", help="the kubelet's cgroupDriver"
     )
     parser.add_argument("--no-service", action="store_true", help="power off a detached cluster, not a service")
+    parser.add_argument("--rootless", action="store_true", help="instead, run the quick start as an ordinary user")
     parser.add_argument("--keep", action="store_true", help="keep the guest running after a failure, until Ctrl-C")
     return parser.parse_args()
 
 
-def _run_checks(checks: Mapping[str, Callable[[], None]]) -> bool:
+def _run_checks(checks: Mapping[str, Callable[[], object]]) -> bool:
     """Stops at the first failure, because each check builds on the previous ones."""
     for number, (name, check) in enumerate(checks.items(), 1):
         print(f"[{number:2}/{len(checks)}] {name} ... ", end="", flush=True)
@@ -64,12 +65,13 @@ def _round(options: argparse.Namespace) -> bool:
     units = [f"{name}.service" for name in ("docker", "firewalld") if getattr(options, name)]
     guest = Guest(base, directory, source, units)
     try:
-        checks = Suite(
+        suite = Suite(
             guest,
             containerd_2=options.containerd_2,
             cgroup_driver=options.cgroup_driver,
             service=not options.no_service,
-        ).checks()
+        )
+        checks = rootless.checks(guest) if options.rootless else suite.checks()
         passed = _run_checks(checks)
         if not passed:
             with contextlib.suppress(VmError):
