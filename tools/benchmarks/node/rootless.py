@@ -11,7 +11,7 @@ import tempfile
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from tools.benchmarks.node.latency import measure_pods, measure_start
@@ -35,7 +35,8 @@ def memory_by_program(cluster: Cluster) -> Counter[str]:
     for pid, _, name, command in rows:
         if pid in own:
             program = "rootlesskit" if "--propagation" in command else "sandbox" if ".sandbox " in command else name
-            found[program] += round(proportional_mb(int(pid)))
+            with suppress(FileNotFoundError, ProcessLookupError):  # a short-lived one, such as `nft`
+                found[program] += round(proportional_mb(int(pid)))
     return found
 
 
