@@ -12,6 +12,7 @@ from tools.harness.ports import free_port
 
 PODS_PER_DEPLOYMENT, PODS_PER_NODE, BROKEN_EVERY = 100, 100, 10
 RUNS = 5
+READY_WITHIN_S = 900
 
 
 def _deployment(number: int) -> str:
@@ -40,7 +41,10 @@ def main() -> None:
         print(f"creating {pods:,} pods, of which {broken:,} lack one Secret", flush=True)
         cluster.kubectl("create", "-f", "-", stdin="\n".join(map(_deployment, numbers)))
         ready = ("get", "deployments", "-o", "jsonpath={.items[*].status.readyReplicas}")
-        while sum(map(int, cluster.kubectl(*ready).split())) < pods - broken:
+        until_s = time.monotonic() + READY_WITHIN_S
+        while (count := sum(map(int, cluster.kubectl(*ready).split()))) < pods - broken:
+            if time.monotonic() > until_s:
+                sys.exit(f"bench: only {count:,} pods are ready after {READY_WITHIN_S} s")
             time.sleep(2)
         command = (sys.executable, "-m", "kajitori", "why", "-A", "-o", "json", f"--data-dir={cluster.data_dir}")
         times_s: list[float] = []
@@ -49,6 +53,8 @@ def main() -> None:
             found = json.loads(subprocess.run(command, capture_output=True, check=False).stdout)["findings"]
             if [(each["root"]["name"], each["pods"]) for each in found] == [("database", broken)]:
                 times_s.append(time.monotonic() - began_s)
+            elif times_s:  # before the first right result, the kubelets may not have reported on all pods
+                break
             if len(times_s) == RUNS:
                 print(Measurement("scan, median", statistics.median(times_s), "s", 5).row())
                 return
