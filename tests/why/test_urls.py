@@ -148,3 +148,13 @@ async def test_the_ingress_of_another_controller_is_unknown_until_it_has_an_addr
     status = {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}}
     await cluster.client.patch(networking.INGRESS, "shop", status, "default", subresource="status")
     assert await outline(cluster.client, "http://shop.test/web") == rest
+
+
+@in_cluster
+async def test_names_are_below_the_clusters_own_domain(cluster):
+    metadata = {"name": "kajitori-cluster", "namespace": "kube-system"}
+    facts = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"clusterDomain": "corp.test"}}
+    await cluster.apply([facts, server("web"), service("web", "http")])
+    await cluster.advance(2)
+    assert (await outline(cluster.client, "http://web.default.svc.corp.test")).endswith("Pod:Ready")
+    assert await outline(cluster.client, "http://web.default.svc.cluster.local") == "Service:WrongDomain!"

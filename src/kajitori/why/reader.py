@@ -9,6 +9,7 @@ from kajitori.api.kinds import core
 from kajitori.api.kinds.scheduler_queries import EXPLANATION
 from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.api.resource import Resource
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.client.interface import Client
 
 _PAGE = 500
@@ -24,6 +25,14 @@ class Reader:
     def note(self, text: str) -> None:
         if text not in self._notes:
             self._notes.append(text)
+
+    async def cluster_domain(self) -> str:
+        """The default if the cluster does not publish it, or the user may not read it."""
+        try:
+            facts = await self.client.get(core.CONFIG_MAP, "kajitori-cluster", "kube-system")
+        except (Forbidden, NotFound):
+            return CLUSTER_DOMAIN
+        return str((facts.get("data") or {}).get("clusterDomain") or CLUSTER_DOMAIN)
 
     async def get(self, resource: Resource, name: str, namespace: str | None = None) -> Object | None:
         """None without the permission. Raises NotFound."""

@@ -31,9 +31,10 @@ async def service_hops(reader: Reader, backend: Backend, client: str) -> list[Ho
             raise _Unread(wanted)
         return services[wanted]
 
+    domain = await reader.cluster_domain()
     while True:  # an ExternalName may lead to a few more Services
         try:
-            upstream = find_upstream(backend, service_at)
+            upstream = find_upstream(backend, service_at, domain=domain)
             break
         except _Unread as unread:
             try:

@@ -29,8 +29,13 @@ async def explain_url(client: Client, url: str, namespace: str = "") -> Chain:
     request = HttpRequest.of(url)
     chain = Chain(request.url)
     reader = Reader(client, chain.notes)
-    if service := service_named(request.host):
+    domain = await reader.cluster_domain()
+    if service := service_named(request.host, domain):
         chain.hops += await service_hops(reader, Backend(*service, str(request.port)), _FROM_A_POD)
+        return chain
+    if service := service_named(request.host):
+        message, fix = f"the cluster's domain is {domain}", f"use {service.name}.{service.namespace}.svc.{domain}"
+        chain.hops.append(Hop("Service", *service, "broken", "WrongDomain", message, fix))
         return chain
     ingresses = await reader.visible(networking.INGRESS, namespace)
     is_complete = not chain.notes
