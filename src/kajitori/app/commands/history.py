@@ -5,7 +5,7 @@ import difflib
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlencode
 
@@ -16,7 +16,7 @@ from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError, WhyOptions
 from kajitori.cli.reports import ObjectChange
 from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
-from kajitori.client.kubeconfig import Impersonation, KubeconfigError, read_user_kubeconfig
+from kajitori.client.kubeconfig import KubeconfigError
 from kajitori.history.kinds import kind_of_crd, resource_of
 
 _NOISY = frozenset({"leases", "events", "componentstatuses"})
@@ -173,11 +173,10 @@ def history(options: WhyOptions, since: str, until: str, kinds: Iterable[str]) -
 
 @contextmanager
 def _client(options: WhyOptions, since: str) -> Iterator[BlockingClient]:
-    from kajitori.app.commands.why import kubeconfig_files  # slow to import, and test reports do not need it
+    from kajitori.app.commands.why import user_access  # slow to import, and test reports do not need it
 
     try:
-        access = read_user_kubeconfig(kubeconfig_files(options), options.context)
-        yield BlockingClient(replace(access, impersonated=Impersonation(options.user)) if options.user else access)
+        yield BlockingClient(user_access(options))
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     except LookupError as error:

@@ -68,7 +68,7 @@ def why_denied(options: WhyOptions, request: Request, *, all_namespaces: bool) -
 def _examine(options: WhyOptions, question: Callable[[View, str], Awaitable[T]]) -> T:
     async def ask(client: Client, namespace: str) -> T:
         clock = SystemClock()
-        transport = Transport(_access(options), clock, "kajitori", TransportSettings())
+        transport = Transport(user_access(options), clock, "kajitori", TransportSettings())
         try:
             return await question(
                 View(client, clock, transport.upgrade if options.may_exec else None, _kubectl(options)), namespace
@@ -88,7 +88,7 @@ def _kubectl(options: WhyOptions) -> list[str]:
     return ["kubectl", *(f"--{name}={value}" for name, value in flags.items() if value)]
 
 
-def _access(options: WhyOptions) -> ClusterAccess:
+def user_access(options: WhyOptions) -> ClusterAccess:
     access = read_user_kubeconfig(kubeconfig_files(options), options.context)
     return replace(access, impersonated=Impersonation(options.user)) if options.user else access
 
@@ -132,7 +132,7 @@ def query_cluster(options: WhyOptions, question: Callable[[Client, str], Awaitab
             await client.close()
 
     try:
-        access = _access(options)
+        access = user_access(options)
         client = HttpClient(access, SystemClock())
     except (KubeconfigError, ValueError) as error:
         raise CommandError(str(error)) from error
