@@ -21,6 +21,7 @@ class Reader:
     def __init__(self, client: Client, notes: list[str]) -> None:
         self.client = client
         self._notes = notes
+        self._domain = ""
 
     def note(self, text: str) -> None:
         if text not in self._notes:
@@ -28,11 +29,13 @@ class Reader:
 
     async def cluster_domain(self) -> str:
         """The default if the cluster does not publish it, or the user may not read it."""
-        try:
-            facts = await self.client.get(core.CONFIG_MAP, "kajitori-cluster", "kube-system")
-        except (Forbidden, NotFound):
-            return CLUSTER_DOMAIN
-        return str((facts.get("data") or {}).get("clusterDomain") or CLUSTER_DOMAIN)
+        if not self._domain:
+            try:
+                facts = await self.client.get(core.CONFIG_MAP, "kajitori-cluster", "kube-system")
+            except (Forbidden, NotFound):
+                facts = {}
+            self._domain = (facts.get("data") or {}).get("clusterDomain") or CLUSTER_DOMAIN
+        return self._domain
 
     async def get(self, resource: Resource, name: str, namespace: str | None = None) -> Object | None:
         """None without the permission. Raises NotFound."""
