@@ -21,7 +21,7 @@ _KILLED = "container {container} (restarts: {restarts}) ran out of memory"
     limit=Text("OOMKilled", _KILLED, "raise its memory limit above {limit}, or reduce its usage"),
     node=Text(
         "OOMKilled",
-        _KILLED + " without a limit of its own",
+        _KILLED + " without a memory limit",
         "request the memory that it needs, or free memory on the node",
     ),
 )
