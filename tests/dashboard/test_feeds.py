@@ -9,9 +9,9 @@ import pytest
 from kajitori.api.errors import Expired, ServiceUnavailable, Unauthorized
 from kajitori.client.kubeconfig import read_kubeconfig, read_user_kubeconfig
 from kajitori.dashboard import log_feed, row_feed, usage
-from kajitori.dashboard.cluster import RENEWAL_PAUSE_S, Cluster
 from kajitori.dashboard.health import health_of
 from kajitori.dashboard.params import Params
+from kajitori.dashboard.remote import RENEWAL_PAUSE_S, RemoteCluster
 from kajitori.kit.clock import VirtualClock
 
 
@@ -153,7 +153,7 @@ def test_an_expired_credential_runs_its_plugin_again_but_not_for_every_request(c
 
     async def scenario():
         token.write_text("expired")
-        connection = Cluster(read_access(), read_access, clock := VirtualClock())
+        connection = RemoteCluster(read_access(), read_access, clock := VirtualClock())
         for _ in range(3):
             with pytest.raises(Unauthorized):
                 await connection.json("/api")

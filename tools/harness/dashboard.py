@@ -73,3 +73,23 @@ def signed_in(browser: Browser, served: Served, path: str = "/", **settings: Any
         page.goto(served.sign_in_url().replace("/#", f"{path}#"))
         page.locator(".identity").wait_for()
         yield page
+
+
+class Terminal:
+    """The terminal pane of a page, which must be shown."""
+
+    def __init__(self, page: Page) -> None:
+        self.page = page
+        self.prompt = page.locator(".prompt textarea")
+        self.output = page.locator(".terminal-pane [role=log]")
+
+    def start(self, text: str) -> None:
+        self.prompt.fill(text)
+        self.prompt.press("Enter")
+
+    def run(self, text: str) -> str:
+        """Waits for the end of a command, and returns its output and errors."""
+        self.start(text)
+        self.page.locator(".prompt:not(.busy)").wait_for()
+        printed = self.output.locator(".typed:not(:has(~ .typed)) ~ pre").all_text_contents()
+        return "".join(printed)

@@ -7,6 +7,7 @@ import { useRows } from "./api/rows";
 import { useCall } from "./api/use-call";
 import { chooseLanguage, chooseTheme, language, theme } from "./lib/preferences";
 import { CONTEXT, here, href, navigate, segments } from "./lib/router";
+import { BASE } from "./lib/site";
 import { t } from "./lib/text";
 import { HistoryPage } from "./pages/history/page";
 import { JourneyPage } from "./pages/journey/page";
@@ -18,6 +19,7 @@ import { CommandLine, IconButton, Select } from "./ui/controls";
 import { Icon, type IconName } from "./ui/icon";
 import { PageHeader } from "./ui/layout";
 import { Loading, ProblemNote } from "./ui/status";
+import { Dock } from "./workbench/dock";
 
 const PAGES: { path: string; icon: IconName; title: [string, string]; view: ComponentType }[] = [
   { path: "", icon: "overview", title: ["Overview", "概要"], view: OverviewPage },
@@ -49,7 +51,7 @@ export function App() {
           {t("Skip to content", "本文へ移動")}
         </button>
         <a class="brand" href={href([])}>
-          <img src="/static/icon.svg" alt="" width={28} height={28} />
+          <img src={`${BASE}static/icon.svg`} alt="" width={28} height={28} />
           Kajitori
         </a>
         <nav aria-label={t("Pages", "ページ")}>
@@ -64,12 +66,17 @@ export function App() {
         {!signedOut.value && <Identity />}
         <Preferences />
       </header>
-      <main ref={main} tabIndex={-1}>
-        {signedOut.value ? <SignedOut /> : <Outage />}
-        <Forwards />
-        {crash ? <ProblemNote problem={{ code: 500, reason: "", message: String(crash) }} /> : isReady && <View />}
-        {!about.value && !outage.value && <Loading />}
-      </main>
+      <div class="frame">
+        <div class="work">
+          <main ref={main} tabIndex={-1}>
+            {signedOut.value ? <SignedOut /> : <Outage />}
+            <Forwards />
+            {crash ? <ProblemNote problem={{ code: 500, reason: "", message: String(crash) }} /> : isReady && <View />}
+            {!about.value && !outage.value && <Loading />}
+          </main>
+          {isReady && <Dock />}
+        </div>
+      </div>
     </>
   );
 }

@@ -1,6 +1,8 @@
 """The server behind `kajitori dashboard`. The page's sources are in `web/`, and their build is in `static/`.
 
-`server` routes the requests that `guard` admits. `calls` responds to single queries, `session` sends the live feeds
-(`row_feed`, `log_feed`) over one WebSocket, `kubectl` runs actions, and `terminal` relays a shell. All of them reach
-the cluster of one of the `contexts` through `cluster`, as the user of the kubeconfig.
+`backend` responds to single queries (`calls`), `session` sends the live feeds (`row_feed`, `log_feed`), and `commands`
+runs what is entered in the page's terminal. They reach the cluster through `cluster`, and also run in the playground.
+
+`server` routes the requests that `guard` admits to them, and to `kubectl`, which runs actions, and `terminal`, which
+relays a shell. Each of the `contexts` is a `remote` cluster, with the user of the kubeconfig.
 """

@@ -1,43 +1,26 @@
 """The contexts of the kubeconfig. Each tab names its own, so a change in one tab does not redirect another."""
 
 import asyncio
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping
 
 from kajitori.api.errors import NotFound
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError
-from kajitori.dashboard.cluster import Cluster
-from kajitori.dashboard.usage import Usage
+from kajitori.dashboard.backend import Backend
+from kajitori.dashboard.remote import RemoteCluster
 
 
-class Context:
-    """A cluster with the state that its tabs share."""
-
-    def __init__(self, name: str, cluster: Cluster) -> None:
-        self.name, self.cluster, self.usage = name, cluster, Usage(cluster)
-        self._tabs = 0
-        self._sampler: asyncio.Task[None] | None = None
-
-    @contextmanager
-    def tab(self) -> Iterator[None]:
-        """The plots grow while a tab is open."""
-        self._tabs += 1
-        self._sampler = self._sampler or asyncio.create_task(self.usage.run())
-        try:
-            yield
-        finally:
-            self._tabs -= 1
-            if not self._tabs and self._sampler:
-                self._sampler.cancel()
-                self._sampler = None
+class Context(Backend):
+    def __init__(self, name: str, cluster: RemoteCluster) -> None:
+        super().__init__(cluster)
+        self.name, self.cluster = name, cluster
 
 
 class Contexts:
     """`others` connect to the further contexts. Each runs in a thread, when a tab first asks for it, because it may
     run a credential plugin."""
 
-    def __init__(self, first: Context, others: Mapping[str, Callable[[], Cluster]]) -> None:
+    def __init__(self, first: Context, others: Mapping[str, Callable[[], RemoteCluster]]) -> None:
         self.first, self._others = first, others
         self._opened = {first.name: first}
         self._opening = asyncio.Lock()

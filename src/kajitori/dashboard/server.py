@@ -4,16 +4,16 @@ GET  /, /resources/..., /static/FILE    the page; it holds no data and needs no 
 POST /sign-in                           exchanges the one-time code for the token
 POST /call/NAME                         a query or change of `calls.py`
 POST /kubectl                           an action; the response is its output as JSON lines
+POST /shell                             the same for a command of the page's terminal
 GET  /live, /terminal                   WebSockets
 
-The last three take the kubeconfig's context as `?context=NAME`.
+The last four take the kubeconfig's context as `?context=NAME`.
 """
 
 import asyncio
-import logging
 import os
 import socket
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -21,26 +21,23 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.api.errors import BadRequest, Forbidden, InternalError, NotFound, StatusError
+from kajitori.api.errors import BadRequest, Forbidden, NotFound
 from kajitori.api.meta import Object
-from kajitori.api.yaml_documents import YamlError
-from kajitori.client.interface import Disconnected
-from kajitori.dashboard import kubectl, terminal
+from kajitori.dashboard import commands, kubectl, live_socket, terminal
 from kajitori.dashboard.assets import Assets
-from kajitori.dashboard.calls import READS, WRITES, Call
-from kajitori.dashboard.cluster import Cluster, problem_of
+from kajitori.dashboard.backend import ERRORS, problem_from
+from kajitori.dashboard.calls import WRITES
+from kajitori.dashboard.cluster import problem_of
 from kajitori.dashboard.components import identity
-from kajitori.dashboard.contexts import Context, Contexts
+from kajitori.dashboard.contexts import Contexts
 from kajitori.dashboard.guard import Guard, security_headers
 from kajitori.dashboard.params import Params
-from kajitori.dashboard.session import Session
-from kajitori.history.reading import NoJournal
+from kajitori.dashboard.remote import RemoteCluster
 from kajitori.kit.clock import within
 from kajitori.kit.http_messages import ChunkedBody, Failure, Request, Response, read_request, send_response
 from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.streams import until_either_ends
 from kajitori.kit.websocket import WebSocketError, handshake
-from kajitori.why.explanation import WhyError
 
 BODY_BYTES_MAX = 4 << 20
 SIGN_IN_BYTES_MAX = 1 << 10
@@ -50,7 +47,6 @@ REQUEST_S = 10.0
 """The time in which a request must arrive."""
 PROTOCOL = "kajitori"
 
-log = logging.getLogger(__name__)
 Reader = asyncio.StreamReader
 Writer = asyncio.StreamWriter
 _ERRORS = {status.value: status for status in HTTPStatus if status >= HTTPStatus.BAD_REQUEST}
@@ -109,15 +105,10 @@ class Dashboard:
         except Failure as failure:
             reason = "SignedOut" if failure.status is HTTPStatus.UNAUTHORIZED else failure.status.phrase
             problem: Object = {"code": failure.status.value, "reason": reason, "message": failure.message}
-        except (BadMessage, WebSocketError, WhyError, YamlError, orjson.JSONDecodeError) as error:
+        except (BadMessage, WebSocketError) as error:
             problem = problem_of(BadRequest(str(error)))
-        except NoJournal as error:
-            problem = {"code": HTTPStatus.NOT_FOUND.value, "reason": "NoJournal", "message": str(error)}
-        except (StatusError, Disconnected) as error:
-            problem = problem_of(error)
-        except (LookupError, TypeError, ValueError, AttributeError) as error:
-            log.exception("a request failed")
-            problem = problem_of(InternalError(f"the dashboard cannot read the server's response: {error!r}"))
+        except ERRORS as error:
+            problem = problem_from(error)
         return _json(problem, _ERRORS.get(problem["code"], HTTPStatus.BAD_GATEWAY))
 
     async def _route(self, guard: Guard, request: Request, reader: Reader, writer: Writer) -> Response | None:
@@ -137,14 +128,23 @@ class Dashboard:
             await self._params(request, reader)
             return _json({"names": self._contexts.names, "first": self._contexts.first.name})
         context = await self._contexts.named(request.value("context"))
-        if request.method == "POST" and (call := self._calls(context).get(name)):
-            return _json(await call(context.cluster, await self._params(request, reader)))
+        if route == ("POST", "/call/about"):
+            await self._params(request, reader)
+            return _json(await self._about(context.name, context.cluster))
+        if request.method == "POST" and request.path.startswith("/call/"):
+            return _json(await context.call(name, await self._params(request, reader)))
         if route == ("POST", "/kubectl"):
-            await self._kubectl(context.cluster, await self._params(request, reader), reader, writer)
+            params = await self._params(request, reader)
+            kubectl.check(arguments := params.texts("arguments"))
+            output = kubectl.run(self._settings.kubectl, context.cluster.access, arguments, params.text("stdin"))
+            await _stream(output, reader, writer)
+        elif route == ("POST", "/shell"):
+            params = await self._params(request, reader)
+            await _stream(commands.run(context.cluster, params, read_only=self._settings.read_only), reader, writer)
         elif route == ("GET", "/live"):
             _upgrade(request, writer)
             with context.tab():
-                await Session(context.cluster, reader, writer).run()
+                await live_socket.serve(context.cluster, reader, writer)
         elif route == ("GET", "/terminal"):
             path = terminal.exec_path(Params({name: request.value(name) for name in request.query}))
             _upgrade(request, writer)
@@ -159,15 +159,7 @@ class Dashboard:
             raise Failure(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, f"a request needs a Content-Length of at most {most}")
         return Params(orjson.loads(await within(self._clock, REQUEST_S, reader.readexactly(int(length)))))
 
-    def _calls(self, context: Context) -> dict[str, Call]:
-        return {
-            **READS,
-            **WRITES,
-            "about": lambda cluster, _: self._about(context.name, cluster),
-            "usage": lambda _, params: context.usage.series(params),
-        }
-
-    async def _about(self, context: str, cluster: Cluster) -> Object:
+    async def _about(self, context: str, cluster: RemoteCluster) -> Object:
         return {
             "context": context,
             "kubeconfig": os.pathsep.join(str(path.absolute()) for path in self._settings.kubeconfigs),
@@ -178,20 +170,19 @@ class Dashboard:
             "readOnly": self._settings.read_only,
         }
 
-    async def _kubectl(self, cluster: Cluster, params: Params, reader: Reader, writer: Writer) -> None:
-        """Like Ctrl-C in a terminal, a closed connection ends the command."""
-        kubectl.check(arguments := params.texts("arguments"))
-        output = kubectl.run(self._settings.kubectl, cluster.access, arguments, params.text("stdin"))
 
-        async def send() -> None:
-            body = ChunkedBody(writer)
-            await body.begin("application/jsonl", security_headers())
-            async with aclosing(output):
-                async for each in output:
-                    await body.send(orjson.dumps(each) + b"\n")
-            await body.end()
+async def _stream(output: AsyncGenerator[Object], reader: Reader, writer: Writer) -> None:
+    """Like Ctrl-C in a terminal, a closed connection ends the command."""
 
-        await until_either_ends(send(), reader.read(1))
+    async def send() -> None:
+        body = ChunkedBody(writer)
+        await body.begin("application/jsonl", security_headers())
+        async with aclosing(output):
+            async for each in output:
+                await body.send(orjson.dumps(each) + b"\n")
+        await body.end()
+
+    await until_either_ends(send(), reader.read(1))
 
 
 def _upgrade(request: Request, writer: Writer) -> None:

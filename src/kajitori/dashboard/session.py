@@ -1,4 +1,4 @@
-"""The WebSocket of one tab, which carries all of its feeds.
+"""The feeds of one tab, which share one channel: a WebSocket, or messages in the playground.
 
 The tab sends `{"op": "open", "id", "feed", "params"}`, `{"op": "close", "id"}` and `{"op": "next"}`. It gets
 `{ID: UPDATE, ...}`, and nothing more until it sends `next`: a browser reads a socket even while its page is busy or
@@ -7,7 +7,7 @@ hidden, so TCP alone would let a queue grow there.
 
 import asyncio
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from contextlib import suppress
 
 import orjson
@@ -19,7 +19,6 @@ from kajitori.dashboard.feed import Feed
 from kajitori.dashboard.log_feed import LogFeed
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.row_feed import RowFeed
-from kajitori.kit.websocket import PROTOCOL_ERROR, WebSocket, WebSocketError
 
 FEEDS_MAX = 64
 PAUSE_S = 0.05
@@ -30,38 +29,26 @@ log = logging.getLogger(__name__)
 
 
 class Session:
-    def __init__(self, cluster: Cluster, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._cluster, self._reader, self._writer = cluster, reader, writer
+    """`send` delivers an update to the tab."""
+
+    def __init__(self, cluster: Cluster, send: Callable[[bytes], Awaitable[None]]) -> None:
+        self._cluster, self._deliver = cluster, send
         self._feeds: dict[str, tuple[Feed, asyncio.Task[None]]] = {}
         self._failed: dict[str, Object] = {}
         self._changed, self._wanted = asyncio.Event(), asyncio.Event()
         self._wanted.set()
 
-    async def run(self) -> None:
-        """Returns when the tab is gone. All of its watches end with it."""
+    async def run(self, messages: AsyncIterable[bytes | str]) -> None:
+        """Returns when the tab is gone. All of its watches end with it. Raises BadRequest and JSONDecodeError."""
         sender = asyncio.create_task(self._send())
         try:
-            await self._receive()
-        except WebSocketError as error:
-            self._writer.write(WebSocket.close(error.code, str(error)))
+            async for message in messages:
+                self._obey(Params(orjson.loads(message)))
         finally:
             tasks = [sender, *(task for _, task in self._feeds.values())]
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
-
-    async def _receive(self) -> None:
-        socket = WebSocket()
-        while not socket.closed and (data := await self._reader.read(1 << 16)):
-            for message in socket.receive(data):
-                try:
-                    self._obey(Params(orjson.loads(message)))
-                except (orjson.JSONDecodeError, BadRequest) as error:
-                    raise WebSocketError(PROTOCOL_ERROR, str(error)) from None
-            if socket.replies:
-                self._writer.write(bytes(socket.replies))
-                socket.replies.clear()
-                await self._writer.drain()
 
     def _obey(self, message: Params) -> None:
         operation, key = message.text("op"), str(message.number("id"))
@@ -108,6 +95,5 @@ class Session:
                 self._failed = {}
                 if updates:
                     self._wanted.clear()
-                    self._writer.write(WebSocket.text(orjson.dumps(updates)))
-                    await self._writer.drain()
+                    await self._deliver(orjson.dumps(updates))
                     await self._cluster.clock.sleep(PAUSE_S)

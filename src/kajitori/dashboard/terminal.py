@@ -10,8 +10,8 @@ from kajitori.api.errors import StatusError
 from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import error_of
 from kajitori.client.wire import WireResponse
-from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
+from kajitori.dashboard.remote import RemoteCluster
 from kajitori.kit.clock import within
 from kajitori.kit.http_parser import BadMessage, read_response
 from kajitori.kit.streams import copy_both_ways
@@ -29,7 +29,7 @@ def exec_path(params: Params) -> str:
     return pod.path("exec", container=params.text("container"), command=SHELL, stdin="true", stdout="true", tty="true")
 
 
-async def relay(cluster: Cluster, path: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def relay(cluster: RemoteCluster, path: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """A browser cannot read a rejected handshake, so the tab gets a rejection as the command's status."""
     headers = {
         "Accept": "*/*",  # containerd rejects a request for JSON

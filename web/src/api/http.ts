@@ -1,19 +1,10 @@
-/** Requests to the dashboard's server, with the token that the one-time code was exchanged for. */
+/** The page's requests. By default they go to the dashboard's server, with the token that the one-time code gave. */
 import { signal } from "@preact/signals";
 import { CONTEXT } from "../lib/router";
+import { type Problem, Rejected, type Transport } from "./transport";
 import type { Calls } from "./types";
 
-export interface Problem {
-  code: number;
-  reason: string;
-  message: string;
-}
-
-class Rejected extends Error {
-  constructor(readonly problem: Problem) {
-    super(problem.message);
-  }
-}
+export type { Problem };
 
 /** Anything but a response means that `kajitori dashboard` itself cannot be reached. */
 export function problemOf(error: unknown): Problem {
@@ -52,13 +43,46 @@ export async function signIn(): Promise<void> {
   signedOut.value = false;
 }
 
-export async function call<N extends keyof Calls>(name: N, params: Calls[N][0]): Promise<Calls[N][1]> {
-  return (await post(`/call/${name}`, params)).json();
-}
-
 export function openSocket(path: string): WebSocket {
   return new WebSocket(`ws://${location.host}${inContext(path)}`, ["kajitori", `token.${token()}`]);
 }
+
+let transport: Transport = {
+  call: async (name, params) => (await post(`/call/${name}`, params)).json(),
+
+  async *stream(name, params, abort) {
+    const reader = (await post(`/${name}`, params, abort)).body?.pipeThrough(new TextDecoderStream()).getReader();
+    let rest = "";
+    for (let piece = await reader?.read(); piece && !piece.done; piece = await reader?.read()) {
+      const lines = (rest + piece.value).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) yield JSON.parse(line);
+    }
+  },
+
+  live({ onOpen, onMessage, onClose }) {
+    const socket = openSocket("/live");
+    socket.onopen = onOpen;
+    socket.onmessage = (event) => onMessage(event.data);
+    socket.onclose = onClose;
+    return (text) => socket.readyState === WebSocket.OPEN && socket.send(text);
+  },
+};
+
+/** Replaces HTTP, before the first request. */
+export function setTransport(other: Transport): void {
+  transport = other;
+}
+
+export function call<N extends keyof Calls>(name: N, params: Calls[N][0]): Promise<Calls[N][1]> {
+  return transport.call(name, params) as Promise<Calls[N][1]>;
+}
+
+export function stream<M>(name: "kubectl" | "shell", params: object, abort: AbortSignal): AsyncIterable<M> {
+  return transport.stream(name, params, abort) as AsyncIterable<M>;
+}
+
+export const openLive: Transport["live"] = (handlers) => transport.live(handlers);
 
 export interface Command {
   arguments: string[];
@@ -71,16 +95,9 @@ export async function runKubectl(
   onLine: (line: string) => void,
   abort: AbortSignal,
 ): Promise<boolean> {
-  const reader = (await post("/kubectl", command, abort)).body?.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = "";
-  for (let piece = await reader?.read(); piece && !piece.done; piece = await reader?.read()) {
-    const lines = (rest + piece.value).split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) {
-      const message: { line: string } | { exit: number } = JSON.parse(line);
-      if ("exit" in message) return message.exit === 0;
-      onLine(message.line);
-    }
+  for await (const message of stream<{ line: string } | { exit: number }>("kubectl", command, abort)) {
+    if ("exit" in message) return message.exit === 0;
+    onLine(message.line);
   }
   return false;
 }

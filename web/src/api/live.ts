@@ -1,5 +1,5 @@
-/** The tab's one WebSocket, which carries all feeds; see `kajitori/dashboard/session.py`. */
-import { openSocket, signedOut } from "./http";
+/** The tab's one channel, which carries all feeds; see `kajitori/dashboard/session.py`. */
+import { openLive, signedOut } from "./http";
 
 interface Subscription {
   feed: string;
@@ -15,11 +15,11 @@ const REST_FACTOR = 5;
 const REST_MS_MAX = 1000;
 
 const subscriptions = new Map<number, Subscription>();
-let socket: WebSocket | undefined;
+let sendText: ((text: string) => void) | undefined;
 let lastId = 0;
 
 function send(message: object): void {
-  if (socket?.readyState === WebSocket.OPEN) socket.send(JSON.stringify(message));
+  sendText?.(JSON.stringify(message));
 }
 
 function open(id: number, subscription: Subscription): void {
@@ -27,13 +27,13 @@ function open(id: number, subscription: Subscription): void {
   send({ op: "open", id, feed: subscription.feed, params: subscription.params });
 }
 
-function receive(event: MessageEvent<string>): void {
+function receive(text: string): void {
   const began = performance.now();
   // A hidden tab gets no animation frame, so the server merges its updates until it is shown again.
   requestAnimationFrame(() => {
     setTimeout(() => send({ op: "next" }), Math.min(REST_FACTOR * (performance.now() - began), REST_MS_MAX));
   });
-  for (const [id, update] of Object.entries(JSON.parse(event.data))) {
+  for (const [id, update] of Object.entries(JSON.parse(text))) {
     const subscription = subscriptions.get(Number(id));
     if (!subscription) continue;
     subscription.receive(update, subscription.isFirst);
@@ -42,16 +42,16 @@ function receive(event: MessageEvent<string>): void {
 }
 
 export function connect(): void {
-  if (socket) return;
-  socket = openSocket("/live");
-  socket.onopen = () => {
-    for (const [id, subscription] of subscriptions) open(id, subscription);
-  };
-  socket.onmessage = receive;
-  socket.onclose = () => {
-    socket = undefined;
-    if (!signedOut.value) setTimeout(connect, RECONNECT_MS);
-  };
+  sendText ??= openLive({
+    onOpen() {
+      for (const [id, subscription] of subscriptions) open(id, subscription);
+    },
+    onMessage: receive,
+    onClose() {
+      sendText = undefined;
+      if (!signedOut.value) setTimeout(connect, RECONNECT_MS);
+    },
+  });
 }
 
 /** Returns the function that ends the subscription. */

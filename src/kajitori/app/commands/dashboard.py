@@ -22,10 +22,10 @@ from kajitori.client.kubeconfig import (
     current_context,
     read_user_kubeconfig,
 )
-from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.components import ping
 from kajitori.dashboard.contexts import Context, Contexts
 from kajitori.dashboard.params import Params
+from kajitori.dashboard.remote import RemoteCluster
 from kajitori.dashboard.server import Dashboard, Settings
 from kajitori.host.kubectl import kubectl_path
 from kajitori.kit.clock import SystemClock
@@ -45,8 +45,8 @@ def serve_dashboard(
         access = read_user_kubeconfig(files, context)
         return replace(access, impersonated=Impersonation(options.user)) if options.user else access
 
-    def connect(context: str) -> Cluster:
-        return Cluster(read_access(context), partial(read_access, context), SystemClock())
+    def connect(context: str) -> RemoteCluster:
+        return RemoteCluster(read_access(context), partial(read_access, context), SystemClock())
 
     try:
         first = options.context or current_context(files)

@@ -1,0 +1,100 @@
+"""The terminal and the editor below every page, in Chromium, and the route behind them."""
+
+import json
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.dashboard import MARKUP, Api, accessibility_faults, press, visit, watched
+from tools.harness.dashboard import Terminal, signed_in
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def own_page(browser, served):
+    with signed_in(browser, served) as page:
+        press(page, "Terminal", ".dock-bar")
+        yield page
+
+
+@pytest.fixture
+def terminal(own_page):
+    with watched(own_page):
+        press(own_page, "Clear", ".dock")
+        yield Terminal(own_page)
+
+
+def test_output_stays_text_and_outlives_navigation(terminal, own_page):
+    assert terminal.run(f"echo '{MARKUP}'") == f"{MARKUP}\n"
+    visit(own_page, "/history?namespace=shop")
+    expect(own_page.locator(".prompt")).to_contain_text("shop $")
+    expect(terminal.output).to_contain_text(MARKUP)
+    assert own_page.locator("[data-markup]").count() == 0
+
+
+@pytest.mark.parametrize(
+    ("lines", "output"),
+    [
+        (["cat <<'END' | wc -l", "it's", "END"], "1\n"),
+        (["echo 'a", "b'"], "a\nb\n"),
+        (["echo a \\", "b # it's"], "a b\n"),
+        (["echo a &&", "echo '<<b'"], "a\n<<b\n"),
+    ],
+)
+def test_enter_continues_an_incomplete_command(terminal, lines, output):
+    for line in lines:
+        assert terminal.output.inner_text() == ""
+        terminal.page.keyboard.insert_text(line) if line is not lines[0] else terminal.prompt.fill(line)
+        terminal.prompt.press("Enter")
+    expect(terminal.output.locator(".stdout")).to_have_text(output)
+
+
+def test_the_keys_of_a_shell(terminal):
+    terminal.run("echo one\necho two")
+    terminal.run("echo three")
+    terminal.prompt.fill("draft")
+    for key, text in (("Up", "echo three"), ("Up", "echo one\necho two"), ("Down", "echo three"), ("Down", "draft")):
+        terminal.prompt.press(f"Arrow{key}")
+        expect(terminal.prompt).to_have_value(text)
+    terminal.prompt.press("Control+u")
+    expect(terminal.prompt).to_have_value("")
+    terminal.start("echo begun; sleep 600; echo never")
+    expect(terminal.output.locator(".stdout").last).to_have_text("begun")
+    terminal.prompt.press("Control+c")
+    expect(terminal.output.locator(".stderr")).to_have_text("^C")
+    assert terminal.run("echo after") == "after\n"
+
+
+def test_the_enter_that_confirms_japanese_input_runs_nothing(terminal, own_page):
+    terminal.prompt.fill("echo ")
+    tools = own_page.context.new_cdp_session(own_page)
+    tools.send("Input.imeSetComposition", {"text": "かじとり", "selectionStart": 4, "selectionEnd": 4})
+    tools.send("Input.dispatchKeyEvent", {"type": "rawKeyDown", "key": "Enter", "windowsVirtualKeyCode": 229})
+    tools.send("Input.insertText", {"text": "舵取り"})
+    expect(terminal.prompt).to_have_value("echo 舵取り")
+    assert terminal.output.inner_text() == ""
+    terminal.prompt.press("Enter")
+    expect(terminal.output.locator(".stdout")).to_have_text("舵取り")
+
+
+def test_the_editor_and_the_terminal_share_files_which_survive_a_reload(terminal, own_page):
+    press(own_page, "Editor", ".dock-bar")
+    press(own_page, "New file", ".dock")
+    press(own_page, "Create", "dialog")
+    own_page.get_by_role("textbox", name="app.yaml").fill("a: 1\n")
+    terminal.run("echo 'b: 2' >> app.yaml; cat app.yaml > copy.yaml; rm app.yaml")
+    expect(own_page.get_by_role("textbox", name="copy.yaml")).to_contain_text("a: 1b: 2")
+    assert accessibility_faults(own_page) == []
+    own_page.reload()
+    assert terminal.run("ls; cat copy.yaml") == "copy.yaml\na: 1\nb: 2\n"
+
+
+@pytest.mark.parametrize("files", [{"a": 1}, {"a": "x" * 500_001}, {str(number): "" for number in range(65)}])
+def test_files_are_bounded(api, files):
+    assert api.post("/shell", {"text": "ls", "files": files})[0] == 400
+
+
+def test_a_read_only_dashboard_has_a_terminal(viewer):
+    body = Api(viewer).request("POST", "/shell", json.dumps({"text": "echo a > b"}))[2]
+    assert [json.loads(line) for line in body.splitlines()] == [{"files": {"b": "a\n"}}, {"exit": 0}]

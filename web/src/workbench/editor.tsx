@@ -1,0 +1,116 @@
+/** The editor pane. Every key saves the file. */
+import { useCallback, useState } from "preact/hooks";
+import { canWrite } from "../api/cluster";
+import { isStorageFull } from "../lib/storage";
+import { shellLine, t } from "../lib/text";
+import { Code } from "../ui/code";
+import { Dialog, IconButton } from "../ui/controls";
+import { Empty } from "../ui/layout";
+import { openFile, runInTerminal } from ".";
+import { currentFile, deleteFile, fileProblem, files, isFileName, unusedName, writeFile } from "./files";
+
+export default function EditorPane() {
+  const names = [...files.value.keys()];
+  const name = files.value.has(currentFile.value) ? currentFile.value : names[0];
+  const [dialog, setDialog] = useState<"" | "new" | "delete">("");
+  const close = () => setDialog("");
+  const save = useCallback((text: string) => name && writeFile(name, text), [name]);
+  const apply = shellLine(["kubectl", "apply", "-f", name ?? ""]);
+  const problem = isStorageFull.value
+    ? t(
+        "The browser's storage is full, so a reload loses these files.",
+        "ブラウザーの保存領域がいっぱいのため、再読み込みするとファイルは失われます。",
+      )
+    : fileProblem.value;
+  return (
+    <section class="pane editor-pane" aria-label={t("Editor", "エディター")}>
+      <div class="pane-bar">
+        <div class="file-tabs">
+          {names.map((each) => (
+            <button key={each} type="button" class="tab" aria-pressed={each === name} onClick={() => openFile(each)}>
+              {each}
+            </button>
+          ))}
+        </div>
+        <IconButton icon="plus" label={t("New file", "新しいファイル")} onClick={() => setDialog("new")} />
+        {name && (
+          <span class="buttons">
+            <IconButton
+              icon="trash"
+              label={t("Delete the file", "ファイルを削除")}
+              onClick={() => setDialog("delete")}
+            />
+            {canWrite() && /\.(ya?ml|json)$/.test(name) && (
+              <button type="button" class="primary" title={apply} onClick={() => runInTerminal(apply)}>
+                {t("Apply", "適用")}
+              </button>
+            )}
+          </span>
+        )}
+      </div>
+      {problem && (
+        <p class="problem" role="alert">
+          {problem}
+        </p>
+      )}
+      {name ? (
+        <Code key={name} label={name} text={files.value.get(name) ?? ""} onChange={save} />
+      ) : (
+        <Empty icon="file" title={t("No files yet", "ファイルはまだありません")}>
+          {t(
+            "Add one with +. The terminal reads it with kubectl apply -f FILE.",
+            "+ でファイルを追加します。ターミナルから kubectl apply -f ファイル名 で読み込めます。",
+          )}
+        </Empty>
+      )}
+      {dialog === "new" && <NewFile onClose={close} />}
+      {dialog === "delete" && name && (
+        <Dialog title={t(`Delete ${name}?`, `${name} を削除しますか？`)} onClose={close}>
+          <p>
+            {t(
+              "Objects that were applied from it stay in the cluster.",
+              "適用済みのオブジェクトはクラスターに残ります。",
+            )}
+          </p>
+          <div class="buttons">
+            <button
+              type="button"
+              class="danger"
+              onClick={() => {
+                deleteFile(name);
+                close();
+              }}
+            >
+              {t("Delete", "削除")}
+            </button>
+          </div>
+        </Dialog>
+      )}
+    </section>
+  );
+}
+
+function NewFile({ onClose }: { onClose(): void }) {
+  const [name, setName] = useState(() => unusedName("app.yaml"));
+  const create = (event: Event) => {
+    event.preventDefault();
+    openFile(name);
+    onClose();
+  };
+  return (
+    <Dialog title={t("New file", "新しいファイル")} onClose={onClose}>
+      <div>
+        <form class="toolbar" onSubmit={create}>
+          <label class="field grow">
+            {t("Name", "名前")}
+            <input value={name} onInput={(event) => setName(event.currentTarget.value)} />
+          </label>
+          <button type="submit" class="primary" disabled={!isFileName(name)}>
+            {t("Create", "作成")}
+          </button>
+        </form>
+      </div>
+      <p class="muted">{t("Use letters, digits and _ . -", "文字、数字、_ . - を使用できます。")}</p>
+    </Dialog>
+  );
+}

@@ -1,0 +1,48 @@
+/** The editor's files. They stay in the browser, and are sent with each command, which may read and write them. */
+import { computed, signal } from "@preact/signals";
+import { stored } from "../lib/storage";
+import { count, t } from "../lib/text";
+
+/** The same bounds are in `kajitori/dashboard/commands.py`. */
+const FILES_MAX = 64;
+const CHARACTERS_MAX = 500_000;
+
+const isEntry = (each: unknown) =>
+  Array.isArray(each) && each.length === 2 && each.every((part) => typeof part === "string");
+const entries = stored<[string, string][]>("files", [], (value) => Array.isArray(value) && value.every(isEntry));
+
+export const files = computed<ReadonlyMap<string, string>>(() => new Map(entries.value));
+export const currentFile = stored("file", "", (value) => typeof value === "string");
+/** Why the last write was rejected; empty if it was not. */
+export const fileProblem = signal("");
+
+export function isFileName(name: string): boolean {
+  return /^[\p{L}\p{N}_][\p{L}\p{N}_.-]{0,99}$/u.test(name);
+}
+
+/** Returns whether the text was kept. Otherwise `fileProblem` has the reason. */
+export function writeFile(name: string, text: string): boolean {
+  const changed = [...new Map(entries.peek()).set(name, text)];
+  const characters = changed.reduce((sum, [, each]) => sum + each.length, 0);
+  const fits = changed.length <= FILES_MAX && characters <= CHARACTERS_MAX;
+  if (fits) entries.value = changed;
+  fileProblem.value = fits
+    ? ""
+    : t(
+        `${name} is not saved: the editor holds ${FILES_MAX} files with ${count(CHARACTERS_MAX)} characters in all. Shorten it, or delete another file.`,
+        `${name} は保存されていません。エディターに保存できるのは${FILES_MAX}ファイル、合計${count(CHARACTERS_MAX)}文字までです。内容を短くするか、ほかのファイルを削除してください。`,
+      );
+  return fits;
+}
+
+export function deleteFile(name: string): void {
+  entries.value = entries.peek().filter(([each]) => each !== name);
+  fileProblem.value = "";
+}
+
+/** `app.yaml`, or `app-2.yaml` if that exists. */
+export function unusedName(name: string): string {
+  let found = name;
+  for (let number = 2; files.peek().has(found); number++) found = name.replace(/(\.[^.]*)?$/, `-${number}$1`);
+  return found;
+}

@@ -1,0 +1,33 @@
+/** The terminal and the editor below every page, and what other parts of the page can ask of them. */
+import { signal } from "@preact/signals";
+import { IS_PLAYGROUND } from "../lib/site";
+import { stored } from "../lib/storage";
+import { currentFile, files, writeFile } from "./files";
+
+const isBoolean = (value: unknown) => typeof value === "boolean";
+export const showsTerminal = stored("terminal", IS_PLAYGROUND, isBoolean);
+export const showsEditor = stored("editor", false, isBoolean);
+
+/** A request that the terminal takes once it is shown. Without `text`, it only takes the focus. */
+export const promptRequest = signal<{ text?: string; run?: boolean } | null>(null);
+/** Counts the commands that have ended, for views that check the cluster after each. */
+export const commandsEnded = signal(0);
+
+/** Shows the terminal with this text on its prompt. The user runs it with Enter. */
+export function putOnPrompt(text: string): void {
+  showsTerminal.value = true;
+  promptRequest.value = { text };
+}
+
+/** Runs a command in a terminal that is not busy. Call it only for a click that names the command. */
+export function runInTerminal(text: string): void {
+  showsTerminal.value = true;
+  promptRequest.value = { text, run: true };
+}
+
+/** Shows a file in the editor. A missing file is created with `text`; an existing one keeps the user's edits. */
+export function openFile(name: string, text = "", { replace = false } = {}): void {
+  if (replace || !files.value.has(name)) writeFile(name, text);
+  currentFile.value = name;
+  showsEditor.value = true;
+}

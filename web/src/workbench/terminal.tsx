@@ -1,0 +1,120 @@
+/** The terminal pane. Several terminals let one command watch while another one changes the cluster. */
+import { signal } from "@preact/signals";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { t } from "../lib/text";
+import { IconButton } from "../ui/controls";
+import { promptRequest } from ".";
+import { Prompt } from "./prompt";
+import { Session } from "./session";
+
+/** A browser opens six connections to a server, and a running command holds one. */
+const SESSIONS_MAX = 3;
+const NEAR_END_PX = 40;
+
+const current = signal(new Session());
+const sessions = signal([current.value]);
+
+function add(): Session {
+  const session = new Session();
+  sessions.value = [...sessions.value, session];
+  return session;
+}
+
+function choose(session: Session): void {
+  current.value = session;
+  promptRequest.value = {};
+}
+
+/** A terminal that can take a command. If all are busy, the shown one. */
+function idleSession(): Session {
+  const idle = [current.value, ...sessions.value].find((each) => !each.running.value);
+  return idle ?? (sessions.value.length < SESSIONS_MAX ? add() : current.value);
+}
+
+export default function TerminalPane() {
+  const session = current.value;
+  const screen = useRef<HTMLDivElement>(null);
+  const input = useRef<HTMLTextAreaElement>(null);
+  const follows = useRef(true);
+  const request = promptRequest.value;
+  useEffect(() => {
+    if (!request || request !== promptRequest.peek()) return;
+    promptRequest.value = null;
+    if (request.text !== undefined) {
+      const idle = idleSession();
+      current.value = idle;
+      if (request.run && !idle.running.value) void idle.run(request.text);
+      else idle.draft.value = request.text;
+    }
+    follows.current = true;
+    input.current?.focus();
+  });
+  // Reading the draft renders the pane for each key, which scrolls the prompt into view.
+  const draft = session.draft.value;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: these values are the triggers
+  useLayoutEffect(() => {
+    follows.current = true;
+  }, [draft, session]);
+  useLayoutEffect(() => {
+    if (follows.current) screen.current?.scrollTo(0, screen.current.scrollHeight);
+  });
+  return (
+    <section class="pane terminal-pane" aria-label={t("Terminal", "ターミナル")}>
+      <div class="pane-bar">
+        {sessions.value.map((each, place) => (
+          <button key={each.id} type="button" class="tab" aria-pressed={each === session} onClick={() => choose(each)}>
+            {t("Terminal", "ターミナル")} {place + 1}
+            {each.running.value && <span class="activity" role="img" aria-label={t("running", "実行中")} />}
+          </button>
+        ))}
+        {sessions.value.length < SESSIONS_MAX && (
+          <IconButton icon="plus" label={t("New terminal", "新しいターミナル")} onClick={() => choose(add())} />
+        )}
+        <span class="buttons">
+          {session.running.value && (
+            <button
+              type="button"
+              onClick={() => {
+                session.interrupt();
+                choose(session);
+              }}
+            >
+              {t("Stop", "停止")}
+            </button>
+          )}
+          <button type="button" onClick={() => session.clear()}>
+            {t("Clear", "クリア")}
+          </button>
+        </span>
+      </div>
+      {/* biome-ignore lint/a11y/noStaticElementInteractions: the prompt itself takes the keyboard's focus */}
+      {/* biome-ignore lint/a11y/useKeyWithClickEvents: the same */}
+      <div
+        ref={screen}
+        class="screen"
+        onClick={() => getSelection()?.isCollapsed && input.current?.focus({ preventScroll: true })}
+        onScroll={({ currentTarget: box }) => {
+          follows.current = box.scrollHeight - box.scrollTop - box.clientHeight < NEAR_END_PX;
+        }}
+      >
+        {session.entries.value.length === 0 && (
+          <p class="hint">
+            {t(
+              "Try kubectl get nodes, or help for all commands. ↑ recalls a command, and Shift+Enter starts a new line.",
+              "kubectl get nodes を試してみましょう。help でコマンドの一覧、↑ で履歴を表示し、Shift+Enterで改行します。",
+            )}
+          </p>
+        )}
+        <div role="log" aria-label={t("Output", "出力")} lang="en">
+          {session.entries.value.map((entry) => (
+            <pre key={entry.id} class={entry.kind}>
+              {entry.kind === "typed" && <span class="sign">{entry.namespace} $ </span>}
+              {entry.text}
+            </pre>
+          ))}
+        </div>
+        <Prompt session={session} input={input} />
+      </div>
+    </section>
+  );
+}
