@@ -93,6 +93,7 @@ log = logging.getLogger(__name__)
 
 _CSR = certificates.CERTIFICATE_SIGNING_REQUEST
 _CLAIM, _TEMPLATE = dynamic_resources.RESOURCE_CLAIM, dynamic_resources.RESOURCE_CLAIM_TEMPLATE
+_SERVICES = core.SERVICE.group, core.SERVICE.plural
 CLUSTER_ISSUER = default_issuer(CLUSTER_DOMAIN)
 
 
@@ -331,6 +332,7 @@ def build(
     }
     if config.has_gateways:
         loops["the Gateway API"] = partial(custom.include, gateway_definitions())
+    simulated_hooks = simulation.hooks() if simulation else {}
     return Security(
         access=access,
         plugins=(plugins,),
@@ -340,11 +342,11 @@ def build(
         aggregation=aggregation,
         hooks={
             **_hooks_of(authorizer, roles),
-            **(simulation.hooks() if simulation else {}),
+            **simulated_hooks,
             **_policy_hooks(objects, registry, authorizer),
             (_CLAIM.group, _CLAIM.plural): [ClaimHooks(objects, authorizer)],
             (_TEMPLATE.group, _TEMPLATE.plural): [TemplateHooks(objects)],
-            (core.SERVICE.group, core.SERVICE.plural): [services],
+            _SERVICES: [*simulated_hooks.get(_SERVICES, ()), services],
             (definitions.CRD.group, definitions.CRD.plural): [custom],
             (core.NODE.group, core.NODE.plural): [NodeRemovalHooks(authorizer)],
             (_CSR.group, _CSR.plural): [SigningRequestHooks()],

@@ -1,11 +1,12 @@
 """Logs, commands and resource usage of simulated pods, as their rules say: what a kubelet would return."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from kajitori.api.errors import BadRequest, Invalid, ServiceUnavailable
 from kajitori.api.field_errors import forbidden
-from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD, SERVICE
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import node_name
 from kajitori.apiserver.requests.hooks import RestHooks
@@ -14,6 +15,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.streams.scripted_exec import Result
 from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.behaviour import KEY, NAME, NAMESPACE, Behaviour, behaviour_of, read_rules
+from kajitori.sim.load import LOAD, LOAD_MAX, cpu_under_load, load_of
 from kajitori.sim.node import UNREACHABLE, failure_of
 
 _PULLS = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying and failing to pull image"}
@@ -36,12 +38,19 @@ class _RuleCheck(RestHooks):
             raise Invalid.of("", "ConfigMap", NAME, [forbidden("metadata.namespace", why)])
 
 
+class _LoadCheck(RestHooks):
+    def settle(self, obj: Object, old: Object | None) -> None:
+        if load_of(obj) is None:
+            why = f"must be a whole number of requests per second, from 0 to {LOAD_MAX}"
+            raise Invalid.of("", "Service", name_of(obj), [forbidden(f"metadata.annotations[{LOAD}]", why)])
+
+
 class SimulatedKubelets:
     def __init__(self, objects: Objects) -> None:
         self._objects = objects
 
     def hooks(self) -> Mapping[tuple[str, str], Sequence[RestHooks]]:
-        return {(CONFIG_MAP.group, CONFIG_MAP.plural): [_RuleCheck()]}
+        return {(CONFIG_MAP.group, CONFIG_MAP.plural): [_RuleCheck()], (SERVICE.group, SERVICE.plural): [_LoadCheck()]}
 
     def _behaviours(self, pods: Iterable[Object]) -> list[Behaviour]:
         rules = read_rules(self._objects.cached(CONFIG_MAP, NAME, NAMESPACE))
@@ -85,7 +94,11 @@ class SimulatedKubelets:
             for pod in self._objects.cached_list(POD)
             if pod["spec"].get("nodeName") == node and pod.get("status", {}).get("phase") == "Running"
         ]
-        used = self._behaviours(pods)
+        loaded = cpu_under_load(self._objects.cached_list(SERVICE), list(self._objects.cached_list(POD)))
+        used = [
+            replace(each, cpu_milli=each.cpu_milli + loaded.get(uid_of(pod), 0))
+            for pod, each in zip(pods, self._behaviours(pods), strict=True)
+        ]
         total = Behaviour(
             cpu_milli=sum(each.cpu_milli for each in used), memory_bytes=sum(each.memory_bytes for each in used)
         )
