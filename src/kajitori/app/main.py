@@ -242,12 +242,17 @@ class Kajitori:
         return list_images(data_dir)
 
     def test(
-        self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = (), source: str | None = None
+        self,
+        command: Sequence[str],
+        nodes: int | Path,
+        apiserver: Sequence[str] = (),
+        source: str | None = None,
+        etcd: int = 0,
     ) -> int:
         gc.disable()  # startup creates no garbage; the collector is enabled when the cluster is ready
         from kajitori.app.test_cluster.command import run_with_cluster
 
-        return run_with_cluster(command, nodes, apiserver, source)
+        return run_with_cluster(command, nodes, apiserver, source, etcd)
 
     def test_with_containers(
         self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str], images: Sequence[str]

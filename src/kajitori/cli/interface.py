@@ -234,9 +234,14 @@ class Application(Protocol):
     def image_list(self, data_dir: Path) -> list[reports.ImageSummary]: ...
 
     def test(
-        self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = (), source: str | None = None
+        self,
+        command: Sequence[str],
+        nodes: int | Path,
+        apiserver: Sequence[str] = (),
+        source: str | None = None,
+        etcd: int = 0,
     ) -> int:
-        """Returns the command's exit code. `source` is the value of --from."""
+        """Returns the command's exit code. `source` is the value of --from, and `etcd` that of --etcd."""
 
     def test_with_containers(
         self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str], images: Sequence[str]

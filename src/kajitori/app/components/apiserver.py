@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlencode
@@ -13,9 +14,11 @@ from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.server_registration import ServerRegistration
+from kajitori.apiserver.discovery.etcd_members import member_handlers
 from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.journal.config import IN_MEMORY_BYTES_MAX, JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
+from kajitori.apiserver.requests.types import Handler
 from kajitori.apiserver.server import ApiServer
 from kajitori.apiserver.worker_group import is_leading
 from kajitori.app.components.apiserver_links import WorkerLinks
@@ -76,7 +79,9 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
                 await _responding(storage, clock)
                 if is_leading(links.worker_group if links else None):
                     maintenance = _start_etcd_maintenance(layout, storage, clock)
-            await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links, began_s)
+            paths = _etcd_paths(storage) if record.store == ETCD else {}
+            record = replace(record, apiserver=arguments)
+            await _serve(layout, record, settings, used, clock, stopping, links, began_s, paths)
         finally:
             if maintenance is not None:
                 maintenance.cancel()
@@ -105,6 +110,14 @@ def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> a
 
     assert isinstance(storage, EtcdStorage)
     return asyncio.create_task(Maintenance(layout, storage, clock).run(), name="etcd maintenance")
+
+
+def _etcd_paths(storage: Storage) -> Mapping[str, Handler]:
+    from kajitori.storage.etcd import EtcdStorage
+    from kajitori.storage.etcd_raft import RaftState
+
+    assert isinstance(storage, EtcdStorage)
+    return member_handlers(RaftState(storage.calls.members).read)
 
 
 async def _responding(storage: Storage, clock: Clock) -> None:
@@ -175,6 +188,7 @@ async def _serve(
     stopping: asyncio.Event,
     links: WorkerLinks | None,
     began_s: float,
+    paths: Mapping[str, Handler],
 ) -> None:
     """`links` is None in a server with a single process."""
     worker_group = links.worker_group if links is not None else None
@@ -222,7 +236,7 @@ async def _serve(
         auditor.measure(server.metrics)
         config = replace(config, auditor=auditor)
     guard = wiring.build(config, server.objects, registry, clock)
-    server.install(guard.extension)
+    server.install(replace(guard.extension, path_handlers={**guard.path_handlers, **paths}))
     await guard.start()
     tasks = [asyncio.create_task(reloads.reloader(guard, tls, began_s).run(), name="configuration reload")]
     if is_first and encrypted is not None and settings.encryption_file == layout.settings / ENCRYPTION:

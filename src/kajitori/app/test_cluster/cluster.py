@@ -2,7 +2,7 @@
 
 import asyncio
 import ssl
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -18,6 +18,7 @@ from kajitori.apiserver.authn.pki_files import Pki, ensure
 from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
+from kajitori.apiserver.requests.types import Handler
 from kajitori.apiserver.server import ApiServer
 from kajitori.app.settings.apiserver import read_settings
 from kajitori.app.test_cluster.faults import Faults
@@ -37,7 +38,7 @@ from kajitori.kit.clock import Clock, SystemClock
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import Nodes, shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
-from kajitori.storage.memory import MemoryStorage
+from kajitori.storage.interface import Storage
 
 ADDRESS = "127.0.0.1"
 
@@ -79,18 +80,19 @@ class ScratchCluster:
 @asynccontextmanager
 async def scratch_cluster(
     keys: Keys,
-    storage: MemoryStorage,
+    storage: Storage,
     *,
     nodes: Nodes = 1,
     port: int = 0,
     clock: Clock | None = None,
     apiserver: Sequence[str] = (),
     is_copy: bool = False,
+    paths: Mapping[str, Handler] | None = None,
 ) -> AsyncIterator[ScratchCluster]:
     """Run a cluster, and yield it when its nodes are registered and the default namespace is ready for pods.
 
     `apiserver` has the flags that `server_flags` has checked. With `is_copy`, `storage` holds the copy of a cluster,
-    which has its own DNS Service and StorageClasses. Raises CommandError.
+    which has its own DNS Service and StorageClasses. `paths` are served besides the usual ones. Raises CommandError.
     """
     clock = clock or SystemClock()
     settings = read_settings(apiserver)
@@ -111,7 +113,8 @@ async def scratch_cluster(
         await server.stop()
         raise CommandError(str(error)) from error
     extension = guard.extension
-    server.install(replace(extension, path_handlers={**extension.path_handlers, **faults.path_handlers()}))
+    handlers = {**extension.path_handlers, **faults.path_handlers(), **(paths or {})}
+    server.install(replace(extension, path_handlers=handlers))
     await guard.start()
     folder = keys.pki.directory
     pair = KeyPair(folder / "apiserver.crt", folder / "apiserver.key")

@@ -6,7 +6,7 @@ import os
 import sysconfig
 import time
 from collections.abc import Sequence
-from contextlib import AsyncExitStack, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,6 +16,8 @@ from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.cli.interface import CannotRun, CommandError
 from kajitori.configuration.section import BadConfiguration
 from kajitori.datadir.layout import Layout
+from kajitori.host.linux_features import require_linux
+from kajitori.kit.clock import SystemClock
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.foreground import PassOn, running, signal_relay, temporary_directory
 from kajitori.sim.groups import Nodes, checked_nodes
@@ -23,16 +25,18 @@ from kajitori.storage.memory import MemoryStorage
 
 if TYPE_CHECKING:
     from kajitori.clone.build import Copy
+    from kajitori.etcd.local_members import LocalMembers
 
 FORWARDED = (signals.SIGINT, signals.SIGTERM, signals.SIGHUP, signals.SIGQUIT, signals.SIGUSR1, signals.SIGUSR2)
 """The command decides what to do with these. The cluster runs until the command ends."""
 
 
 def run_with_cluster(
-    command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = (), source: str | None = None
+    command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = (), source: str | None = None, etcd: int = 0
 ) -> int:
     """Returns the command's exit code; for a signal 128 and its number, as shells do. With `source`, the cluster is a
-    copy of that context or file. Raises CommandError."""
+    copy of that context or file. `etcd` is the number of members that store it, instead of memory.
+    Raises CommandError."""
     flags = for_test_cluster(apiserver)
     try:
         checked = checked_nodes(nodes)
@@ -44,11 +48,17 @@ def run_with_cluster(
 
         copy, flags = copy_of(source, checked), without_webhooks(flags)
     with temporary_directory() as folder, signal_relay(FORWARDED) as pass_on:
-        return event_loop.run(_run(command, checked, flags, copy, folder, pass_on))
+        return event_loop.run(_run(command, checked, flags, copy, etcd, folder, pass_on))
 
 
 async def _run(
-    command: Sequence[str], nodes: Nodes, flags: Sequence[str], copy: "Copy | None", folder: Path, pass_on: PassOn
+    command: Sequence[str],
+    nodes: Nodes,
+    flags: Sequence[str],
+    copy: "Copy | None",
+    etcd: int,
+    folder: Path,
+    pass_on: PassOn,
 ) -> int:
     received = list[int]()
     process: asyncio.subprocess.Process | None = None
@@ -66,10 +76,14 @@ async def _run(
 
         await copy.write(storage)
         show_report(copy, Layout(kubeconfig.parent))
-    async with (
-        scratch_cluster(keys, storage, nodes=nodes, apiserver=flags, is_copy=copy is not None) as cluster,
-        AsyncExitStack() as stack,
-    ):
+    async with AsyncExitStack() as stack:
+        members = await stack.enter_async_context(_members(folder, etcd)) if etcd else None
+        used, paths = (members.storage, members.path_handlers()) if members else (storage, None)
+        cluster = await stack.enter_async_context(
+            scratch_cluster(keys, used, nodes=nodes, apiserver=flags, is_copy=copy is not None, paths=paths)
+        )
+        if members:  # the cluster ends at once, also without a quorum
+            stack.push_async_callback(members.close)
         gc.freeze()
         gc.enable()
         keys.write_kubeconfig(kubeconfig, cluster.port)
@@ -84,6 +98,15 @@ async def _run(
                 signals.send(process.pid, early)
         code = await process.wait()
     return code if code >= 0 else 128 - code
+
+
+def _members(folder: Path, count: int) -> "AbstractAsyncContextManager[LocalMembers]":
+    require_linux("--etcd")
+    try:
+        from kajitori.etcd.local_members import local_members
+    except ImportError as error:
+        raise CommandError(f"--etcd: {error.name} is missing: pip install 'kajitori[etcd]'") from error
+    return local_members(folder / "etcd", count, SystemClock())
 
 
 def _environment(kubeconfig: Path) -> dict[str, str]:

@@ -33,6 +33,12 @@ from kajitori.cli.options.shared import from_option
     metavar="NAME=VALUE",
     help="API server flag, such as enable-admission-plugins=NAME. Repeatable.",
 )
+@click.option(
+    "--etcd",
+    type=click.IntRange(1, 7),
+    metavar="N",
+    help="Store the cluster in N etcd members on this machine, which the dashboard can stop and start.",
+)
 @click.option("--containers", is_flag=True, help="Use real nodes, which run containers.")
 @click.option(
     "--image",
@@ -47,6 +53,7 @@ def test(
     nodes: int | Path | None,
     source: str | None,
     apiserver_arg: tuple[str, ...],
+    etcd: int | None,
     containers: bool,
     image: tuple[str, ...],
     command: tuple[str, ...],
@@ -60,11 +67,13 @@ def test(
         raise click.UsageError("--image needs --containers")
     if containers and source is not None:
         raise click.UsageError("--from: a copy cannot have real nodes; omit --containers")
+    if etcd and (containers or source is not None):
+        raise click.UsageError("--etcd cannot be combined with --containers or --from")
     if nodes is None:
         nodes = 1 if source is None else 0
     if containers:
         sys.exit(application.test_with_containers(command, nodes, apiserver_arg, image))
-    sys.exit(application.test(command, nodes, apiserver_arg, source))
+    sys.exit(application.test(command, nodes, apiserver_arg, source, etcd or 0))
 
 
 @click.command(cls=Command, examples=("KUBEBUILDER_ASSETS=$(kajitori envtest) go test ./...",))

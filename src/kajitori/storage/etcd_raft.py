@@ -1,0 +1,71 @@
+"""The Raft state of an etcd cluster, as each member reports it. No call needs a quorum."""
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from kajitori.kit.latest import Latest
+from kajitori.kit.rpc import grpc
+from kajitori.storage.etcd_api import rpc_pb2 as pb
+from kajitori.storage.etcd_channel import Members
+
+RESPONSE_S = 1.0
+
+
+class RaftState:
+    """The last list of members is kept, so that they are still shown when none responds."""
+
+    def __init__(self, members: Members) -> None:
+        self._channels = members
+        self._members: Sequence[pb.Member] = ()
+        self._latest = Latest(self._ask, 2 * RESPONSE_S)
+
+    async def read(self) -> dict[str, Any]:
+        """See `document`. Concurrent calls share their requests."""
+        return await self._latest.get()
+
+    async def _ask(self) -> dict[str, Any]:
+        for place in dict.fromkeys((*self._channels.all, *filter(None, map(_address, self._members)))):
+            if found := await self._call(place, "Cluster/MemberList", pb.MemberListRequest(), pb.MembersResponse):
+                self._members = found.members
+                break
+        members = self._members
+        asked = (
+            self._call(_address(each), "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse) for each in members
+        )
+        return document(members, await asyncio.gather(*asked))
+
+    async def _call(self, place: str, method: str, request: Any, response: Any) -> Any:
+        """None without a response."""
+        with suppress(grpc.aio.AioRpcError):
+            if place:
+                path = f"/etcdserverpb.{method}"
+                return await self._channels.call_to(place, path, request, response.FromString, RESPONSE_S)
+        return None
+
+
+def _address(member: pb.Member) -> str:
+    return next((url.partition("://")[2] for url in member.clientURLs), "")
+
+
+def document(members: Sequence[pb.Member], statuses: Sequence[pb.StatusResponse | None]) -> dict[str, Any]:
+    """`leader` is empty unless a member says that it leads the newest term. `quorum` says whether a majority of the
+    voting members responds."""
+    names = {each.ID: each.name or f"{each.ID:x}" for each in members}
+    term = max((each.raftTerm for each in statuses if each is not None), default=0)
+    items: list[dict[str, Any]] = []
+    for member, status in zip(members, statuses, strict=True):
+        item = {"name": names[member.ID], "votes": not member.isLearner, "responds": status is not None}
+        status = status or pb.StatusResponse()
+        indexes = {"commitIndex": status.raftIndex, "appliedIndex": status.raftAppliedIndex}
+        items.append({**item, "leader": names.get(status.leader, ""), "term": status.raftTerm, **indexes})
+    voters = [each for each in items if each["votes"]]
+    needed = len(voters) // 2 + 1
+    return {
+        "members": sorted(items, key=lambda each: each["name"]),
+        "leader": next((e["name"] for e in items if e["leader"] == e["name"] and e["term"] == term), ""),
+        "term": term,
+        "needed": needed,
+        "quorum": sum(each["responds"] for each in voters) >= needed,
+    }
