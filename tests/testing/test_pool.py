@@ -298,7 +298,8 @@ def test_a_cluster_takes_flags_of_the_api_server(cluster_pool):
         assert cluster.apply(beta)[0]["apiVersion"] == "resource.k8s.io/v1beta2"
         assert cluster.get("deviceclass", "gpu")["apiVersion"] == "resource.k8s.io/v1"
     for flag, message in {
-        "--feature-gates=A=true": "no such option",
+        "--goaway-chance=0.001": "no such option",
+        "--feature-gates=A=true": "unrecognized feature gate",
         "--etcd-cafile=a": "keeps its objects in memory",
         "--max-requests-inflight=many": "not a valid integer",
         "--enable-admission-plugins=Typo": "Typo",

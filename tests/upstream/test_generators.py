@@ -40,6 +40,20 @@ type Action struct{}
     "test/compatibility_lifecycle/reference/versioned_feature_list.yaml": """
 - name: Election
   versionedSpecs: [{default: false, lockToDefault: false, preRelease: Alpha, version: "1.30"}]
+- name: GoName
+  versionedSpecs: [{default: true, lockToDefault: false, preRelease: Beta, version: "1.31"}]
+""",
+    "test/compatibility_lifecycle/reference/feature_list.md": """
+| Feature | Dependencies | Links |
+|---|---|---|
+| Election | FlagName<br>OfClients | |
+| FlagName | | |
+""",
+    "pkg/features/kube_features.go": 'GoName featuregate.Feature = "FlagName"',
+    "staging/src/k8s.io/client-go/features/known_features.go": """
+	OfClients: {
+		{Version: version.MustParse("1.36"), Default: true, PreRelease: GA, LockToDefault: true},
+	},
 """,
 }
 
@@ -73,4 +87,8 @@ def test_internal_structs_get_their_names_in_documents_from_the_versioned_ones(s
 
 def test_gates_have_their_stages_and_marked_fields(source):
     gate = {"stages": [["1.30", "Alpha", False, False]], "fields": [f"{SPEC}.strategy"]}
-    assert feature_gates(source) == {"Election": gate}
+    assert feature_gates(source) == {
+        "Election": gate | {"needs": ["FlagName", "OfClients"]},
+        "FlagName": {"stages": [["1.31", "Beta", True, False]]},
+        "OfClients": {"stages": [["1.36", "GA", True, True]]},
+    }

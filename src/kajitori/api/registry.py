@@ -20,12 +20,15 @@ from kajitori.api.kinds import (
     flowcontrol,
     networking,
     node,
+    pod_groups,
     policy,
     rbac,
     scheduling,
     storage,
 )
 from kajitori.api.resource import Resource
+from kajitori.api.served import is_served, served
+from kajitori.upstream.features import per_features
 
 _MODULES = (
     admissionregistration,
@@ -52,18 +55,27 @@ _MODULES = (
 )
 
 BUILTIN: tuple[Resource, ...] = tuple(resource for module in _MODULES for resource in module.RESOURCES)
-BUILT_IN_GROUPS = frozenset(resource.group for resource in BUILTIN if resource.group)
+"""The kinds of the default version with its default gates."""
+GATED: tuple[Resource, ...] = (*pod_groups.RESOURCES,)
+"""The kinds that need a gate which is off by default; see `kajitori.upstream.api_versions`."""
+BUILT_IN_GROUPS = frozenset(resource.group for resource in (*BUILTIN, *GATED) if resource.group)
+
+
+@per_features
+def built_in() -> tuple[Resource, ...]:
+    """The kinds of this process's Kubernetes version and feature gates."""
+    return tuple(served(resource) for resource in (*BUILTIN, *GATED) if is_served(resource))
 
 
 class Registry:
     """Kinds by path and by name. A group's first registered version is its preferred one."""
 
-    def __init__(self, resources: Iterable[Resource] = BUILTIN) -> None:
+    def __init__(self, resources: Iterable[Resource] | None = None) -> None:
         self._by_path: dict[tuple[str, str, str], Resource] = {}
         self._by_kind: dict[tuple[str, str, str], Resource] = {}
         self.changes = 0
         """Increases with every kind that comes or goes."""
-        for resource in resources:
+        for resource in built_in() if resources is None else resources:
             self.add(resource)
 
     def __iter__(self) -> Iterator[Resource]:

@@ -18,6 +18,7 @@ from kajitori.api.kinds import certificates, core, dynamic_resources, rbac
 from kajitori.api.kinds.pod_groups import POD_GROUP
 from kajitori.api.kinds.snapshot_definitions import definitions as snapshot_definitions
 from kajitori.api.registry import Registry
+from kajitori.api.served import served
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN, default_issuer
 from kajitori.apiserver.admission.default_plugins import default_plugins
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
@@ -287,7 +288,7 @@ def build(
     around = AdmissionDependencies(objects, authorizer, registry, Versions(registry), clock, config.worker_group)
     node_ranges = config.joining.node_network.split(",") if config.joining else ()
     plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings, node_ranges)
-    has_pod_groups = POD_GROUP in registry
+    has_pod_groups = served(POD_GROUP) in registry
     more: list[Plugin] = [] if config.allow_privileged else [PrivilegedContainers()]
     more += [] if has_pod_groups else [DropSchedulingGroup()]
     plugins = plugins.configured(config.plugins_on, config.plugins_off, more)

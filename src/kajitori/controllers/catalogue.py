@@ -41,6 +41,7 @@ from kajitori.controllers.volumes.ephemeral import EphemeralVolumeController
 from kajitori.controllers.volumes.local_path import LocalPathProvisioner
 from kajitori.controllers.volumes.protection import AttributesProtection, ClaimProtection, VolumeProtection
 from kajitori.controllers.volumes.volumes import VolumeController
+from kajitori.upstream.features import enabled
 
 LOOPS: dict[str, tuple[Factory, ...]] = {
     "bootstrap-signer-controller": (BootstrapSigner,),
@@ -88,6 +89,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
 
 def chosen(choice: Choice, *, pod_groups: bool = False) -> tuple[Factory, ...]:
     """The controllers to run. Discovery is always among them, because all others need the list of kinds."""
+    pod_groups = pod_groups or enabled("GenericWorkload")
     wanted = (loop for name, loops in LOOPS.items() if choice.runs(name) for loop in loops)
     return (DiscoveryController, *(loop for loop in wanted if pod_groups or loop is not PodGroupProtection))
 

@@ -11,10 +11,10 @@ from typing import Any
 
 import orjson
 
-from kajitori.api.kinds import pod_groups
 from kajitori.api.meta import Object, key_of
-from kajitori.api.registry import BUILTIN, Registry
+from kajitori.api.registry import BUILTIN, GATED, Registry
 from kajitori.api.resource import Resource
+from kajitori.api.served import served
 from kajitori.client.cache import Cache
 from kajitori.client.informer import Handler, Informer, call_handlers
 from kajitori.client.interface import Client, Disconnected, WatchEventType
@@ -44,7 +44,7 @@ class Kinds:
         self._clock = clock
         self._informer = informer
         self._cache = cache
-        self._builtin = Registry((*BUILTIN, *pod_groups.RESOURCES))
+        self._builtin = Registry(map(served, (*BUILTIN, *GATED)))
         self._by_kind: dict[tuple[str, str], Resource] = {}
         self._by_group_kind: dict[tuple[str, str], Resource] = {}
         self._watched: dict[tuple[str, str], tuple[Resource, Informer, Callable[[], None]]] = {}

@@ -22,8 +22,6 @@ class AutoscalingSettings:
     stabilization_s: float = STABILIZATION_S
     """How long to wait before shrinking, unless an autoscaler sets its own time."""
     tolerance: float = 0.1
-    own_tolerances: bool = True
-    """Whether autoscalers may set their own tolerances."""
     starting: Starting = field(default_factory=Starting)
 
 

@@ -23,8 +23,14 @@ OTHER_NETWORK = 3
 """The cluster has another domain or CNI plugin. Earlier versions would start it with their own."""
 COPY = 4
 """The cluster is a copy of another. Earlier versions would give it real nodes, which would run its pods."""
-FORMAT = COPY
+OTHER_FEATURES = 5
+"""The cluster has another Kubernetes version, or a feature gate that earlier versions would ignore."""
+FORMAT = OTHER_FEATURES
 """The highest format that this version reads. A change that the previous version would misread adds one."""
+
+_FIRST_RELEASE = "1.36"
+_FIRST_GATES = ("GangScheduling", "GenericWorkload", "HPAConfigurableTolerance")
+"""The Kubernetes version of a record that names none, and the gates that the releases without a version implemented."""
 
 Moves = dict[str, list[list[str]]]
 """The steps of a restore (`restore_commit`)."""
@@ -211,6 +217,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
         )
     fields = dataclasses.fields(ClusterRecord)
     values = {field.name: document[field.name] for field in fields if field.name in document}
+    values.setdefault("kubernetes_version", _FIRST_RELEASE)
     for field in fields:
         if isinstance(field.default, tuple):
             values[field.name] = tuple(values.get(field.name) or ())
@@ -230,6 +237,9 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
 
 
 def _format(record: ClusterRecord, of_volumes: int) -> int:
+    gates = {entry.partition("=")[0] for entry in Flags(record.controllers).list("feature-gates")}
+    if record.kubernetes_version != _FIRST_RELEASE or not gates <= set(_FIRST_GATES):
+        return OTHER_FEATURES
     if record.is_copy:
         return COPY
     is_usual = record.has_pod_network and record.cluster_domain == ClusterRecord().cluster_domain

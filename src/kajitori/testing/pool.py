@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from kajitori.app.test_cluster.environment import CACHE
-from kajitori.app.test_cluster.server_flags import for_test_cluster
+from kajitori.app.test_cluster.server_flags import feature_flags, for_test_cluster
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
 from kajitori.host.linux_features import require_linux
@@ -77,17 +77,21 @@ class ClusterPool:
         *,
         containers: bool = False,
         images: Sequence[str | Path] = (),
+        kubernetes_version: str | None = None,
+        feature_gates: str = "",
     ) -> Iterator[Cluster]:
         """A new cluster, removed afterwards. `nodes` is a number, a list of node groups, or the path of a file with
         them. `apiserver` has flags such as `--enable-admission-plugins=NAME`. With `containers`, the nodes are real,
-        and have the `images` (see `ContainerCluster.load_image`)."""
+        and have the `images` (see `ContainerCluster.load_image`). `kubernetes_version` and `feature_gates` are written
+        as for the options of those names."""
         if images and not containers:
             raise ValueError("images needs containers=True: simulated nodes run no images")
         if not isinstance(nodes, int | str | Path | list | tuple) or (isinstance(nodes, int) and nodes < 0):
             raise ValueError(f"nodes={nodes!r}: must be a whole number, 0 or more, or node groups")
         try:
             nodes = checked_nodes(nodes)
-            flags = for_test_cluster([apiserver] if isinstance(apiserver, str) else apiserver)
+            given = [apiserver] if isinstance(apiserver, str) else apiserver
+            flags = for_test_cluster([*feature_flags(kubernetes_version, [feature_gates]), *given])
         except (BadConfiguration, CommandError) as error:
             raise ValueError(str(error)) from None
         if containers:

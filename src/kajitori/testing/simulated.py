@@ -4,17 +4,15 @@ import asyncio
 import random
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import asynccontextmanager
-from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from kajitori.api.kinds import pod_groups
 from kajitori.api.kinds.core import NODE
 from kajitori.api.kinds.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
 from kajitori.api.manifests import Manifests, objects_in
 from kajitori.api.meta import Object
-from kajitori.api.registry import BUILTIN, Registry
+from kajitori.api.registry import Registry
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
@@ -22,11 +20,11 @@ from kajitori.apiserver.server import ApiServer, ApiServerConfig
 from kajitori.app.test_cluster.kubelets import SimulatedKubelets
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import PatchType
-from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, HPA_TOLERANCE, enabled_gates
+from kajitori.configuration.feature_gates import read_features
 from kajitori.controllers.catalogue import chosen
 from kajitori.controllers.names import Choice
 from kajitori.controllers.run import ControllerManager
-from kajitori.controllers.settings import AutoscalingSettings, Settings
+from kajitori.controllers.settings import Settings
 from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
@@ -34,9 +32,8 @@ from kajitori.sim.groups import Nodes, shapes_of
 from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.testing.secured import secured_server
-
-_CONFIG = ApiServerConfig(bookmark_s=3600.0)
-"""Watches within one process do not break off, so that bookmarks only cost time."""
+from kajitori.upstream.features import using
+from kajitori.upstream.release import RELEASE
 
 
 class SimulatedCluster:
@@ -104,13 +101,19 @@ class SimulatedCluster:
 
 @asynccontextmanager
 async def simulated_cluster(
-    nodes: Nodes = 3, heartbeat_s: float = 10.0, feature_gates: str = "", *, journal: bool = False
+    nodes: Nodes = 3,
+    heartbeat_s: float = 10.0,
+    feature_gates: str = "",
+    *,
+    journal: bool = False,
+    kubernetes_version: str = RELEASE,
 ) -> AsyncIterator[SimulatedCluster]:
     """Run an API server with RBAC and every admission plugin, all controllers, the scheduler, and simulated nodes,
     whose pods are running at once and do nothing. Each run gives the same uids and names.
 
-    `nodes` is a number, a list of node groups, or the path of a file with them. `feature_gates` is written as for
-    `--feature-gates`. With `journal`, the API server records writes for `kajitori.history`.
+    `nodes` is a number, a list of node groups, or the path of a file with them. `feature_gates` and
+    `kubernetes_version` are written as for the options of those names; clusters that run at the same time must agree in
+    both. With `journal`, the API server records writes for `kajitori.history`.
 
     Nodes renew their leases every `heartbeat_s` and count as lost after five times as long. With 600 a day passes ten
     times as fast.
@@ -120,28 +123,21 @@ async def simulated_cluster(
         await cluster.advance(5)
     """
     clock, rng, shapes = VirtualClock(), random.Random(0), shapes_of(nodes)
-    gates = enabled_gates(filter(None, feature_gates.split(",")))
-    has_groups = GENERIC_WORKLOAD in gates
-    registry = Registry((*BUILTIN, *(pod_groups.RESOURCES if has_groups else ())))
-    config = replace(_CONFIG, journal=JournalConfig()) if journal else _CONFIG
-    with TemporaryDirectory() as keys:
+    features = read_features(kubernetes_version, filter(None, feature_gates.split(",")))
+    with using(features), TemporaryDirectory() as keys:
+        # Watches within one process do not break off, so that bookmarks only cost time.
+        config = ApiServerConfig(bookmark_s=3600.0, journal=JournalConfig() if journal else None)
         async with secured_server(
-            Path(keys), clock, rng=rng, config=config, registry=registry, simulation=SimulatedKubelets
+            Path(keys), clock, rng=rng, config=config, registry=Registry(), simulation=SimulatedKubelets
         ) as secured:
             cluster = SimulatedCluster(secured.server, clock)
             client, binder, kubelets = (
                 LocalClient(secured.server, component=name) for name in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR)
             )
             root_ca_pem = secured.keys.ca.certificate.decode()
-            settings = Settings(
-                root_ca_pem=root_ca_pem,
-                node_grace_s=5 * heartbeat_s,
-                autoscaling=AutoscalingSettings(own_tolerances=HPA_TOLERANCE in gates),
-            )
-            loops = ControllerManager(
-                client, clock, chosen(Choice(), pod_groups=has_groups), rng=rng, settings=settings
-            )
-            profiles = configuration_of({}, gates).profiles
+            settings = Settings(root_ca_pem=root_ca_pem, node_grace_s=5 * heartbeat_s)
+            loops = ControllerManager(client, clock, chosen(Choice()), rng=rng, settings=settings)
+            profiles = configuration_of({}, features.enabled_gates()).profiles
             scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(client, clock, NAME), profiles=profiles)
             simulation = SimulatedNodes(
                 SimConfig(nodes=shapes, workers=1, heartbeat_s=heartbeat_s, in_test_cluster=True),

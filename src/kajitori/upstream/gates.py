@@ -1,13 +1,15 @@
 """Upstream's feature gates, and what each of them guards.
 
-`feature_gates.json` has each gate's `stages` as `[since, stage, default, locked]`, and the `fields` that upstream's
-types mark with the gate, as `DEFINITION.FIELD`.
+`feature_gates.json` has each gate's `stages` as `[since, stage, default, locked]`, the gates that it `needs`, and the
+`fields` that upstream's types mark with the gate, as `DEFINITION.FIELD`.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from functools import cache
+from typing import Any
 
+from kajitori.upstream.api_versions import AVAILABILITY
 from kajitori.upstream.release import MAJOR, MINOR
 from kajitori.upstream.tables import read_table
 
@@ -18,37 +20,50 @@ _UNMARKED_FIELDS = {
     "PodCertificateRequest": (f"{_CORE}.VolumeProjection.podCertificate",),
 }
 """Fields that upstream drops while the gate is off, although its types do not mark them with it."""
-_RESOURCES = {
-    "ClusterTrustBundle": ("clustertrustbundles.certificates.k8s.io",),
+_OTHER_RESOURCES = {
     "CoordinatedLeaderElection": ("leasecandidates.coordination.k8s.io",),
-    "DRADeviceTaintRules": ("devicetaintrules.resource.k8s.io",),
     "DRAResourcePoolStatus": ("resourcepoolstatusrequests.resource.k8s.io",),
-    "GenericWorkload": ("podgroups.scheduling.k8s.io", "workloads.scheduling.k8s.io"),
-    "PodCertificateRequest": ("podcertificaterequests.certificates.k8s.io",),
     "StorageVersionAPI": ("storageversions.internal.apiserver.k8s.io",),
-    "StorageVersionMigrator": ("storageversionmigrations.storagemigration.k8s.io",),
 }
-"""Resources that need a gate which is off by default."""
+"""Resources that Kajitori does not implement."""
 
 
 @dataclass(frozen=True, slots=True)
 class Gate:
     stage: str
-    """Alpha, Beta, GA or Deprecated."""
+    """Alpha, Beta, GA, Deprecated or Removed."""
     default: bool
     locked: bool
     fields: tuple[str, ...]
     resources: tuple[str, ...]
+    dependencies: tuple[str, ...]
+
+    @property
+    def removed(self) -> bool:
+        """Whether upstream no longer knows the name. The feature keeps its default."""
+        return self.stage == "Removed"
+
+
+def all_gates() -> Collection[str]:
+    """The names of the gates of all versions."""
+    return _table().keys()
+
+
+@cache
+def _table() -> dict[str, Any]:
+    return read_table("feature_gates")
 
 
 @cache
 def gates(minor: int = MINOR) -> Mapping[str, Gate]:
     """The gates by name, as of this minor version. Those that upstream has removed since are missing."""
     found = {}
-    for name, entry in read_table("feature_gates").items():
+    for name, entry in _table().items():
         reached = [facts for since, *facts in entry["stages"] if tuple(map(int, since.split("."))) <= (MAJOR, minor)]
         if reached:
             stage, default, locked = reached[-1]
             fields = (*entry.get("fields", ()), *_UNMARKED_FIELDS.get(name, ()))
-            found[name] = Gate(stage, default, locked, fields, _RESOURCES.get(name, ()))
+            resources = tuple(resource for resource, each in AVAILABILITY.items() if each.gate == name)
+            needs = tuple(entry.get("needs", ()))
+            found[name] = Gate(stage, default, locked, fields, resources or _OTHER_RESOURCES.get(name, ()), needs)
     return found

@@ -1,5 +1,9 @@
-"""The Kubernetes release that Kajitori implements."""
+"""The Kubernetes release that Kajitori implements, and the others that it can serve."""
 
 MAJOR, MINOR, PATCH = 1, 36, 2
 RELEASE = f"{MAJOR}.{MINOR}"
 GIT_VERSION = f"v{RELEASE}.{PATCH}"
+
+PATCHES = {34: 3, 35: 0, MINOR: PATCH, 37: 0}
+"""The minor versions for `--kubernetes-version`, each with the patch number that it reports."""
+RELEASES = tuple(f"{MAJOR}.{minor}" for minor in PATCHES)

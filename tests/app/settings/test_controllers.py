@@ -77,7 +77,6 @@ def test_options_become_settings() -> None:
             "--terminated-pod-gc-threshold=-1",
             "--max-endpoints-per-slice=500",
             "--horizontal-pod-autoscaler-sync-period=5s",
-            "--feature-gates=HPAConfigurableTolerance=false",
             "--concurrent-deployment-syncs=20",
             "--cluster-cidr=10.8.0.0/14",
             "--node-cidr-mask-size=22",
@@ -90,7 +89,7 @@ def test_options_become_settings() -> None:
     assert (loops.node_grace_s, loops.terminated_pods_max) == (120.0, -1)
     assert (loops.endpoints_per_slice, loops.mirrored_addresses) == (500, 1000)
     assert (loops.eviction_rates.normal, loops.eviction_rates.unhealthy_share) == (1.5, 0.9)
-    assert (loops.autoscaling.period_s, loops.autoscaling.own_tolerances) == (5.0, False)
+    assert loops.autoscaling.period_s == 5.0
     assert loops.workers == {"deployment-controller": 20}
     assert (loops.pod_cidrs, loops.node_prefix_lengths) == (("10.8.0.0/14",), (22,))
     assert (found.port.port, found.lease.timing.duration_s) == (0, 60)
@@ -148,7 +147,6 @@ def test_files_that_cannot_sign_are_rejected_at_the_start(tmp_path: Path) -> Non
         ("--max-endpoints-per-slice=1001", "must be from 1 to 1000"),
         ("--node-cidr-mask-size=8", "must be from 16 to 30"),
         ("--concurrent-job-syncs=0", "set at least 1"),
-        ("--feature-gates=A", "must be NAME=true or NAME=false"),
         ("--leader-elect-lease-duration=1s", "a lease needs duration > renew > retry"),
         ("--tls-cert-file=/none", "needs --tls-private-key-file too"),
     ],

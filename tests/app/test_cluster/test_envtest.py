@@ -65,7 +65,7 @@ def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(asse
                 f"--token-auth-file={tmp_path / 'tokens'}",
                 "--allow-privileged=true",
                 "--runtime-config=batch/v1=false,resource.k8s.io/v1beta2",
-                "--feature-gates=Unknown=true",
+                "--goaway-chance=0.001",
             )
             where = (f"--secure-port={port}", "--bind-address=127.0.0.1", f"--etcd-servers={etcd}")
             server = subprocess.Popen(
@@ -81,7 +81,7 @@ def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(asse
                     with closing(BlockingClient(access)) as client:
                         headers = {"Authorization": "Bearer secret"}
                         created, _ = client._exchange("POST", maps, b'{"metadata": {"name": "kept"}}', headers)
-                        assert "--feature-gates is ignored" in created.headers["Warning"]
+                        assert "--goaway-chance is ignored" in created.headers["Warning"]
                         assert [each["metadata"]["name"] for each in client.all("services")] == ["kubernetes"]
                         versions = {kind.api_version for kind in client.kinds()}
                         assert "resource.k8s.io/v1beta2" in versions and "batch/v1" not in versions

@@ -4,12 +4,12 @@ This follows the calculation of managedFields and mutating admission, which both
 """
 
 from collections.abc import Iterator
-from functools import cache
 from typing import Any
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.schema.definitions import definitions, reference
+from kajitori.upstream.features import active, enabled, per_features
 from kajitori.upstream.gates import gates
 
 _EACH = "*"
@@ -45,11 +45,13 @@ def _holders(obj: Object, path: _Path) -> list[Object]:
     return [each for each in found if path[-1] in each]
 
 
-@cache
+@per_features
 def _paths_by_gate(definition: str) -> tuple[tuple[_Path, ...], ...]:
     if definition not in definitions():
         return ()
-    disabled = {field: name for name, gate in gates().items() if not gate.default for field in gate.fields}
+    disabled = {
+        field: name for name, gate in gates(active().minor).items() if not enabled(name) for field in gate.fields
+    }
     found: dict[str, list[_Path]] = {}
     for field, path in _fields(definition, (), ()):
         if field in disabled and not field.startswith(_NOT_DROPPED):

@@ -4,6 +4,7 @@ import asyncio
 from pathlib import Path
 
 from kajitori.app.settings.apiserver_processes import check_processes
+from kajitori.app.settings.features import checked_features
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
 from kajitori.app.wiring.ports import claims, reject_taken_ports
 from kajitori.cli.console import warn
@@ -33,11 +34,12 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
     """Check the options and the files that they name."""
     before = stored_record(layout) or ClusterRecord()
     check_processes(record)
+    features = checked_features(stored_record(layout) if data_dir.has_run(layout) else None, record)
     if record.scheduler_config:
-        from kajitori.app.settings.scheduler import check_configuration, gates_in
+        from kajitori.app.settings.scheduler import check_configuration
 
         in_use = before.scheduler_config == record.scheduler_config
-        check_configuration(Path(record.scheduler_config), in_use=in_use, gates=gates_in(record.controllers))
+        check_configuration(Path(record.scheduler_config), in_use=in_use, gates=features.enabled_gates())
     if record.decision_log:
         from kajitori.app.settings.scheduler import open_decision_log
         from kajitori.kit.clock import SystemClock

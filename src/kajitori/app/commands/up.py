@@ -10,6 +10,7 @@ from kajitori.apiserver.authn.pki import NewKey, new_person_key
 from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.preflight import check_servers, check_settings, check_start, stored_record
 from kajitori.app.commands.start import start
+from kajitori.app.settings.features import checked_version
 from kajitori.app.settings.secure_defaults import making_room, secured, still_readable
 from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError, UpOptions
@@ -171,6 +172,8 @@ def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:
         given |= _simulated(given["simulated_nodes"])
     if "cluster_domain" in given:
         given["cluster_domain"] = checked_domain(given["cluster_domain"])
+    if "kubernetes_version" in given:
+        given["kubernetes_version"] = checked_version(given["kubernetes_version"])
     nodes = given.pop("nodes", None)
     after = replace(before, **given)
     return after if nodes is None else after.with_nodes(nodes)

@@ -7,7 +7,6 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlencode
 
-from kajitori.api.kinds import pod_groups
 from kajitori.api.registry import Registry
 from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
@@ -34,7 +33,6 @@ from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
 from kajitori.app.wiring.component_status import component_checks
 from kajitori.cli.interface import CommandError, ComponentOptions
-from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, enabled_gates
 from kajitori.configuration.section import BadConfiguration
 from kajitori.credentials.prepare import alternative_names
 from kajitori.datadir.addresses import reached_at
@@ -193,8 +191,7 @@ async def _serve(
     """`links` is None in a server with a single process."""
     worker_group = links.worker_group if links is not None else None
     is_first = is_leading(worker_group)
-    has_groups = GENERIC_WORKLOAD in enabled_gates(Flags(record.controllers).list("feature-gates"))
-    registry = Registry((*settings.versions.resources, *(pod_groups.RESOURCES if has_groups else ())))
+    registry = Registry(settings.versions.resources)
     encrypted = await encrypted_storage(storage, settings.encryption_file, clock, worker_group)
     limits = replace(settings.server.limits, memory_bytes=memory_per_process(record))
     served = replace(settings.server, limits=limits, journal=_journal(layout, record), worker_group=worker_group)

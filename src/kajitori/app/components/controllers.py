@@ -99,7 +99,7 @@ async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) ->
         settings, given = _settings(options)
         status = Status(client, "kube-controller-manager", given)
         elected = partial(keep_leading, options, client, clock, settings.lease, metrics=status.metrics)
-        loops = chosen(settings.choice, pod_groups=settings.pod_groups)
+        loops = chosen(settings.choice)
         manager = ControllerManager(client, clock, loops, lead=elected, settings=settings.loops, trim=_trim(options))
         status.metrics.register(*manager.context.metrics)
         status.health.ready |= {loop.name: partial(manager.trouble, loop.name) for loop in manager.controllers}

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
+from kajitori.app.settings.features import features_of
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.datadir.failure import about_file, one_line
 from kajitori.datadir.layout import Layout
@@ -19,6 +20,7 @@ from kajitori.kit import log
 from kajitori.kit.gc_pauses import logged_collections
 from kajitori.kit.held_modules import hold_modules
 from kajitori.kit.system import event_loop, signals
+from kajitori.upstream.features import use
 
 Run = Callable[[ComponentOptions, asyncio.Event], Awaitable[None]]
 """Runs a component until the event is set."""
@@ -49,7 +51,7 @@ def run_component(component: str, options: ComponentOptions) -> None:
     die_with_parent()
     open_as_many_files_as_allowed()
     layout = Layout(options.data_dir)
-    stored_level = "info" if options.elsewhere else require_record(layout).log_level
+    record = None if options.elsewhere else require_record(layout)
     name = options.node or component
     if component == "apiserver" and (worker := this_worker()) is not None:
         worker.die_with_parent()
@@ -59,7 +61,8 @@ def run_component(component: str, options: ComponentOptions) -> None:
         log.configure(file=None if options.elsewhere else layout.log(name))
     except OSError as error:
         raise CommandError(about_file(error, layout.logs)) from error
-    log.set_level(options.log_level or stored_level)
+    log.set_level(options.log_level or (record.log_level if record else "info"))
+    use(features_of((*options.apiserver, *options.controllers, *options.scheduler), record))
     try:
         if component == "node":
             from kajitori.app.components.node import enter

@@ -9,7 +9,6 @@ from kajitori.app.settings.scheduler import (
     configuration_of,
     decision_log_of,
     document_of,
-    gates_of,
     leading_options,
     read_serving,
     warn_about_ignored,
@@ -25,6 +24,7 @@ from kajitori.datadir.flags import Flags
 from kajitori.kit.clock import Clock
 from kajitori.kit.system import signals
 from kajitori.scheduler.scheduler import Scheduler, scores_log
+from kajitori.upstream.features import active
 
 log = logging.getLogger("kajitori.scheduler")
 
@@ -44,7 +44,7 @@ class Scheduling:
         self._options = options
         self._client = client_of(options, SCHEDULER, clock)
         self._document = document_of(options)
-        self._gates = gates_of(options)
+        self._gates = active().enabled_gates()
         self._decision_log = decision_log_of(options, clock)
         self._settings = configuration_of(self._document, self._gates)
         warn_about_ignored(self._document)

@@ -1,6 +1,5 @@
 """Reads the options of the controllers: texts `--name=value` become values once."""
 
-import logging
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -11,14 +10,11 @@ from kajitori.app.wiring.leader_election import CONTROLLER_MANAGER, LeaseSetting
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.controllers import CONCURRENT
-from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, HPA_TOLERANCE, enabled_gates, ignored_gates
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import Choice
 from kajitori.controllers.settings import AutoscalingSettings, EvictionRates, Settings, Starting
 from kajitori.datadir.flags import Flags
 from kajitori.host.component_ports import CONTROLLERS_PORT
-
-log = logging.getLogger("kajitori.app")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,7 +24,6 @@ class ControllersSettings:
     """The controllers' settings, without those that only the cluster's record contains."""
     port: PortSettings
     lease: LeaseSettings
-    pod_groups: bool
 
 
 def read_settings(arguments: Sequence[str], pod_cidrs: Sequence[str] = ()) -> ControllersSettings:
@@ -42,7 +37,6 @@ def read_settings(arguments: Sequence[str], pod_cidrs: Sequence[str] = ()) -> Co
 
 
 def _read(flags: Flags, pod_cidrs: tuple[str, ...]) -> ControllersSettings:
-    gates = _gates(flags)
     usual, rates, scaling = Settings(), EvictionRates(), AutoscalingSettings()
     loops = Settings(
         pod_cidrs=pod_cidrs,
@@ -55,7 +49,7 @@ def _read(flags: Flags, pod_cidrs: tuple[str, ...]) -> ControllersSettings:
             large_zone=flags.number("large-cluster-size-threshold", rates.large_zone),
             unhealthy_share=flags.share("unhealthy-zone-threshold", rates.unhealthy_share),
         ),
-        autoscaling=_autoscaling(flags, scaling, gates),
+        autoscaling=_autoscaling(flags, scaling),
         workers={loop: flags.number(name, 0) for name, loop in CONCURRENT.items() if flags.text(name)},
         terminated_pods_max=flags.number("terminated-pod-gc-threshold", usual.terminated_pods_max),
         endpoints_per_slice=_endpoints(flags, "max-endpoints-per-slice", usual.endpoints_per_slice),
@@ -68,17 +62,9 @@ def _read(flags: Flags, pod_cidrs: tuple[str, ...]) -> ControllersSettings:
     return ControllersSettings(
         choice=choice_of(flags),
         loops=loops,
-        pod_groups=GENERIC_WORKLOAD in gates,
         port=port_of(flags, CONTROLLERS_PORT),
         lease=lease_of(flags, LeaseSettings(CONTROLLER_MANAGER)),
     )
-
-
-def _gates(flags: Flags) -> frozenset[str]:
-    gates = enabled_gates(flags.list("feature-gates"))
-    for text in ignored_gates(flags.list("feature-gates")):
-        log.warning("--feature-gates %s: ignored, because Kajitori does not implement this gate", text)
-    return gates
 
 
 def _endpoints(flags: Flags, name: str, usual: int) -> int:
@@ -89,13 +75,12 @@ def _endpoints(flags: Flags, name: str, usual: int) -> int:
     return found
 
 
-def _autoscaling(flags: Flags, usual: AutoscalingSettings, gates: frozenset[str]) -> AutoscalingSettings:
+def _autoscaling(flags: Flags, usual: AutoscalingSettings) -> AutoscalingSettings:
     prefix = "horizontal-pod-autoscaler"
     found = AutoscalingSettings(
         period_s=flags.seconds(f"{prefix}-sync-period", usual.period_s),
         stabilization_s=flags.seconds(f"{prefix}-downscale-stabilization", usual.stabilization_s),
         tolerance=flags.share(f"{prefix}-tolerance", usual.tolerance),
-        own_tolerances=HPA_TOLERANCE in gates,
         starting=Starting(
             flags.seconds(f"{prefix}-cpu-initialization-period", usual.starting.cpu_s),
             flags.seconds(f"{prefix}-initial-readiness-delay", usual.starting.first_ready_s),

@@ -1,11 +1,11 @@
 """Reads `--runtime-config`, which turns API versions on and off in servers for tests."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field
 
-from kajitori.api.meta import Object
-from kajitori.api.registry import BUILTIN
+from kajitori.api.registry import built_in
 from kajitori.api.resource import Resource
+from kajitori.api.served import in_version
 from kajitori.configuration.section import BadConfiguration
 
 _BETAS = {
@@ -25,7 +25,7 @@ _VALUES = {"": True, "true": True, "false": False}
 
 @dataclass(frozen=True, slots=True)
 class ServedVersions:
-    resources: tuple[Resource, ...] = BUILTIN
+    resources: tuple[Resource, ...] = field(default_factory=built_in)
     ignored: tuple[str, ...] = ()
     """Messages about the settings that are not implemented."""
     resource_metrics: bool = True
@@ -42,8 +42,8 @@ def read_runtime_config(entries: Sequence[str]) -> ServedVersions:
             raise BadConfiguration(f"--runtime-config {entry}: the value must be true or false")
         wanted["v1" if key in ("api/v1", "/v1") else key] = _VALUES[value.lower()]
     served, ignored, known = [], [], {*_WILDCARDS, _METRICS}
-    for resource in (*BUILTIN, *_betas()):
-        is_beta = "beta" in resource.version
+    for resource in (*built_in(), *_betas()):
+        is_beta = resource not in built_in()
         keys = (f"{resource.api_version}/{resource.plural}", resource.api_version)
         known.update(keys)
         key = next((key for key in (*keys, "api/beta" if is_beta else "api/ga", "api/all") if key in wanted), "")
@@ -63,18 +63,7 @@ def read_runtime_config(entries: Sequence[str]) -> ServedVersions:
 
 
 def _betas() -> Iterator[Resource]:
-    for resource in BUILTIN:
+    for resource in built_in():
         for api_version, plurals in _BETAS.items():
-            if api_version.startswith(f"{resource.group}/") and resource.plural in plurals:
-                yield _in_version(resource, api_version)
-
-
-def _in_version(stored: Resource, api_version: str) -> Resource:
-    def to_stored(obj: Object) -> Object:
-        return obj | {"apiVersion": stored.api_version}
-
-    def from_stored(obj: Object) -> Object:
-        return obj | {"apiVersion": api_version}
-
-    version = api_version.partition("/")[2]
-    return replace(stored, version=version, stored_as=stored, to_stored=to_stored, from_stored=from_stored)
+            if api_version.startswith(f"{resource.group}/") and resource.plural in plurals and resource.version == "v1":
+                yield in_version(resource, api_version.partition("/")[2])

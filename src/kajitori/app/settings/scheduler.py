@@ -12,10 +12,8 @@ from kajitori.app.settings.component import lease_of, port_of, warn_of_ignored_f
 from kajitori.app.wiring.leader_election import LeaseSettings, has_equals, scheduler_lease
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.interface import CommandError, ComponentOptions
-from kajitori.cli.options.option import renewed
 from kajitori.cli.options.scheduler import WITHOUT_EFFECT
 from kajitori.client.leader import LeaseTiming
-from kajitori.configuration.feature_gates import enabled_gates, ignored_gates
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.datadir.flags import Flags
 from kajitori.datadir.layout import Layout
@@ -55,21 +53,6 @@ def document_of(options: ComponentOptions) -> Section:
 def _record_of(options: ComponentOptions) -> ClusterRecord | None:
     """The record of the cluster, unless the scheduler runs for another one."""
     return None if options.elsewhere else read_record(Layout(options.data_dir))
-
-
-def gates_of(options: ComponentOptions) -> frozenset[str]:
-    """The feature gates of the command line, or else those of the cluster. Raises CommandError."""
-    record = _record_of(options)
-    for text in ignored_gates(Flags(options.scheduler).list("feature-gates")):
-        logger.warning("--feature-gates %s: ignored, because Kajitori does not implement this gate", text)
-    return gates_in(renewed(record.controllers if record else (), (*options.controllers, *options.scheduler)))
-
-
-def gates_in(arguments: Sequence[str]) -> frozenset[str]:
-    try:
-        return enabled_gates(Flags(arguments).list("feature-gates"))
-    except BadConfiguration as error:
-        raise CommandError(str(error)) from error
 
 
 def decision_log_of(options: ComponentOptions, clock: Clock) -> DecisionLog | None:

@@ -10,7 +10,7 @@ from pathlib import Path
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import SERVICE_ACCOUNT
 from kajitori.api.kinds.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
-from kajitori.api.registry import BUILTIN, Registry
+from kajitori.api.registry import Registry, built_in
 from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.authn.pki import Pair, issue_person
@@ -35,10 +35,12 @@ from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.datadir.record import MASTERS
 from kajitori.kit.clock import Clock, SystemClock
+from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import Nodes, shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.storage.interface import Storage
+from kajitori.upstream.features import active
 
 ADDRESS = "127.0.0.1"
 
@@ -91,12 +93,12 @@ async def scratch_cluster(
 ) -> AsyncIterator[ScratchCluster]:
     """Run a cluster, and yield it when its nodes are registered and the default namespace is ready for pods.
 
-    `apiserver` has the flags that `server_flags` has checked. With `is_copy`, `storage` holds the copy of a cluster,
-    which has its own DNS Service and StorageClasses. `paths` are served besides the usual ones. Raises CommandError.
+    `apiserver` has the flags that `server_flags` has checked; the process uses their features already. With `is_copy`,
+    `storage` holds the copy of a cluster, which has its own DNS Service and StorageClasses. `paths` are served besides the usual ones. Raises CommandError.
     """
     clock = clock or SystemClock()
     settings = read_settings(apiserver)
-    if not set(BUILTIN) <= set(settings.versions.resources):
+    if not set(built_in()) <= set(settings.versions.resources):
         raise CommandError("--runtime-config: a test cluster's controllers need all default API versions; use envtest")
     registry = Registry(settings.versions.resources)
     faults = Faults(clock, ssl.PEM_cert_to_DER_cert(keys.undisturbed.certificate.decode()))
@@ -125,7 +127,8 @@ async def scratch_cluster(
     loops = ControllerManager(
         manager, clock, controllers, settings=Settings(root_ca_pem=keys.pki.ca.certificate.decode())
     )
-    scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(client, clock, NAME))
+    profiles = configuration_of({}, active().enabled_gates()).profiles
+    scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(client, clock, NAME), profiles=profiles)
     simulated = SimConfig(nodes=shapes_of(nodes), workers=1, in_test_cluster=True)
     simulation = SimulatedNodes(simulated, kubelets, loops.cache, clock)
     components = [asyncio.ensure_future(component.run()) for component in (loops, scheduler, simulation)]

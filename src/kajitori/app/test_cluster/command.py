@@ -10,6 +10,7 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from kajitori.app.settings.features import features_of
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG, environment_for
 from kajitori.app.test_cluster.server_flags import for_test_cluster
@@ -22,6 +23,7 @@ from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.foreground import PassOn, running, signal_relay, temporary_directory
 from kajitori.sim.groups import Nodes, checked_nodes
 from kajitori.storage.memory import MemoryStorage
+from kajitori.upstream.features import use
 
 if TYPE_CHECKING:
     from kajitori.clone.build import Copy
@@ -38,6 +40,7 @@ def run_with_cluster(
     copy of that context or file. `etcd` is the number of members that store it, instead of memory.
     Raises CommandError."""
     flags = for_test_cluster(apiserver)
+    use(features_of(flags))
     try:
         checked = checked_nodes(nodes)
     except BadConfiguration as error:

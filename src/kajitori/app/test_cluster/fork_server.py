@@ -30,6 +30,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, NoReturn
 
+from kajitori.app.settings.features import features_of
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG
 from kajitori.datadir.failure import one_line
@@ -41,6 +42,7 @@ from kajitori.kit.system.processes import end_with_parent
 from kajitori.kit.system.support import FORKS
 from kajitori.sim.groups import Nodes
 from kajitori.storage.memory import MemoryStorage
+from kajitori.upstream.features import Features, active, use
 
 LOG = "clusters.log"
 """The file in the directory to which all forks write."""
@@ -58,7 +60,7 @@ async def _live(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[
     stopping = asyncio.Event()
     signals.on_signal((signals.SIGTERM,), lambda _: stopping.set())
     async with scratch_cluster(
-        keys, storage, nodes=request["nodes"], port=request.get("port", 0), apiserver=request.get("apiserver", ())
+        keys, storage, nodes=request["nodes"], port=request.get("port", 0), apiserver=request["apiserver"]
     ) as cluster:
         kubeconfig = folder / str(request["id"]) / KUBECONFIG  # libraries remember clients by this name
         kubeconfig.parent.mkdir()
@@ -86,22 +88,25 @@ def _serve_one(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[s
 
 
 def _requests() -> Iterator[dict[str, Any]]:
+    """The process switches to the features of each, which the pool has checked."""
     for line in takewhile(str.strip, sys.stdin):
-        yield {"nodes": 1} | json.loads(line)
+        request = {"nodes": 1, "apiserver": []} | json.loads(line)
+        use(features_of(request["apiserver"]))
+        yield request
 
 
 def _fork_clusters(folder: Path, keys: Keys) -> None:
-    ripe: dict[str, MemoryStorage] = {}
+    ripe: dict[tuple[str, Features], MemoryStorage] = {}
     clusters: set[int] = set()
     for request in _requests():
-        nodes = json.dumps(request["nodes"])
-        if nodes not in ripe:
-            ripe[nodes] = event_loop.run(_ripe(keys, request["nodes"]))
+        shape = json.dumps(request["nodes"]), active()
+        if shape not in ripe:
+            ripe[shape] = event_loop.run(_ripe(keys, request["nodes"]))
             gc.freeze()  # a collection in a fork would copy the pages that all share
             gc.enable()
         clusters = {pid for pid in clusters if not has_ended(pid)}
         if not (pid := fork()):
-            _serve_one(folder, keys, ripe[nodes], request)
+            _serve_one(folder, keys, ripe[shape], request)
         clusters.add(pid)
     for pid in clusters:
         signals.send(pid, signals.SIGTERM)

@@ -2,11 +2,14 @@
 
 from collections.abc import Mapping, Sequence
 
+from kajitori.app.settings.features import GATES, VERSION, features_of
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.apiserver import APISERVER
 
 RUNTIME_CONFIG = "runtime-config"
 """Only servers for tests take this flag: the controllers of other clusters depend on the default API versions."""
+OF_WHOLE_CLUSTERS = (GATES, VERSION)
+"""Options of `up` that a server for tests takes as its own flags."""
 NOT_IN_TEST_CLUSTERS = {
     "etcd-": "a test cluster keeps its objects in memory",
     "encryption-": "a test cluster keeps its objects in memory",
@@ -40,8 +43,15 @@ def checked(flags: Mapping[str, Sequence[str]]) -> tuple[tuple[str, ...], list[s
     for an invalid value."""
     known = {option.name for option in APISERVER.options} - {RUNTIME_CONFIG}
     given = [f"--{name}={value}" for name in flags if name in known for value in flags[name]]
-    versions = [f"--{RUNTIME_CONFIG}={value}" for value in flags.get(RUNTIME_CONFIG, ())]
-    return (*APISERVER.parse(given), *versions), sorted(flags.keys() - known - {RUNTIME_CONFIG})
+    further = (RUNTIME_CONFIG, *OF_WHOLE_CLUSTERS)
+    passed_on = [f"--{name}={value}" for name in further for value in flags.get(name, ())]
+    features_of(passed_on)
+    return (*APISERVER.parse(given), *passed_on), sorted(flags.keys() - known - set(further))
+
+
+def feature_flags(version: str | None, gates: Sequence[str]) -> list[str]:
+    """The options of a test cluster as flags of its API server."""
+    return [*([] if version is None else [f"--{VERSION}={version}"]), *(f"--{GATES}={text}" for text in gates if text)]
 
 
 def for_test_cluster(arguments: Sequence[str]) -> tuple[str, ...]:

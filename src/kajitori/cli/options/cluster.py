@@ -9,6 +9,7 @@ from enum import Flag, auto
 from typing import Any, TypeVar
 
 from kajitori.cli.options.option import Kind, Option
+from kajitori.upstream.release import RELEASE, RELEASES
 
 T = TypeVar("T")
 
@@ -69,6 +70,13 @@ class ClusterOptions:
         "Simulate Nodes with kwok's annotation, also beside real nodes or without --simulated-nodes.",
         "flag",
         is_advanced=True,
+    )
+    kubernetes_version: str = _option(
+        RELEASE,
+        Scope.SHARED,
+        f"Kubernetes version: {', '.join(RELEASES)} (preview). A cluster moves only forward, one version at a time.",
+        metavar="VERSION",
+        suggestions=RELEASES,
     )
     store: str = _option(
         "sqlite",

@@ -19,6 +19,7 @@ from kajitori.controllers.autoscaling.replicas import ReplicaInputs, Tolerances
 from kajitori.controllers.autoscaling.sources import MetricSources
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
+from kajitori.upstream.features import enabled
 
 RESIZE_TRIES = 5
 """Attempts to resize; another client may write the target at the same moment."""
@@ -183,7 +184,7 @@ class HorizontalPodAutoscalerController(Controller):
 
     def _tolerances(self, autoscaler: Object) -> Tolerances:
         usual = self.settings.tolerance
-        behavior = (autoscaler["spec"].get("behavior") or {}) if self.settings.own_tolerances else {}
+        behavior = (autoscaler["spec"].get("behavior") or {}) if enabled("HPAConfigurableTolerance") else {}
         return Tolerances(*(tolerance_of(behavior.get(way) or {}, usual) for way in ("scaleDown", "scaleUp")))
 
     async def _resize(self, round_: "_Round", resource: Resource, scale: Object, wanted: int, why: str) -> None:

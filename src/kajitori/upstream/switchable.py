@@ -1,0 +1,9 @@
+"""The feature gates that Kajitori implements in both states. `--feature-gates` rejects a change of any other."""
+
+SWITCHABLE = frozenset(
+    (
+        "GangScheduling",
+        "GenericWorkload",
+        "HPAConfigurableTolerance",
+    )
+)
