@@ -12,7 +12,7 @@ class Availability:
 
     def version_in(self, minor: int) -> str:
         """Empty before the resource exists in a form that Kajitori implements."""
-        return next((version for since, version in reversed(self.versions.items()) if since <= minor), "")
+        return self.versions.get(max((since for since in self.versions if since <= minor), default=0), "")
 
 
 _POD_GROUPS = Availability("GenericWorkload", {36: "v1alpha2", 37: "v1beta1"})

@@ -94,7 +94,8 @@ async def scratch_cluster(
     """Run a cluster, and yield it when its nodes are registered and the default namespace is ready for pods.
 
     `apiserver` has the flags that `server_flags` has checked; the process uses their features already. With `is_copy`,
-    `storage` holds the copy of a cluster, which has its own DNS Service and StorageClasses. `paths` are served besides the usual ones. Raises CommandError.
+    `storage` holds the copy of a cluster, which has its own DNS Service and StorageClasses. `paths` are
+    served besides the usual ones. Raises CommandError.
     """
     clock = clock or SystemClock()
     settings = read_settings(apiserver)
