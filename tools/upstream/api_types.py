@@ -5,10 +5,12 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+from kajitori.api.registry import GATED
 from kajitori.api.schema.definitions import definitions
 from tools.upstream.go_source import Field, GoSource, Package, split_type
 
 _SERVED_PRERELEASES = ("io.k8s.api.scheduling.v1alpha2",)
+_PRERELEASE_KINDS = tuple(kind.definition for kind in GATED)
 _SCALARS = {"string": "", "bool": False, "int32": 0, "int64": 0, "int": 0, "float64": 0}
 _CUSTOM_ZEROS = {"Time": None, "MicroTime": None, "RawExtension": None, "IntOrString": 0, "Quantity": "0"}
 """Structs that marshal themselves, with what they write for their zero value."""
@@ -19,7 +21,13 @@ _OPAQUE = (*_CUSTOM_ZEROS, "JSON", "FieldsV1", "CustomResourceSubresourceStatus"
 def served_definitions() -> list[str]:
     """The OpenAPI definitions of the stable API versions, and of the others that Kajitori serves."""
     packages = {name: name.rpartition(".")[0] for name in sorted(definitions())}
-    return [name for name, at in packages.items() if re.search(r"\.v\d+$", at) or at in _SERVED_PRERELEASES]
+    served = {name for name, at in packages.items() if re.search(r"\.v\d+$", at) or at in _SERVED_PRERELEASES}
+    pending = [*_PRERELEASE_KINDS, *(f"{name}List" for name in _PRERELEASE_KINDS)]
+    while pending:
+        if (name := pending.pop()) not in served and name.startswith("io.k8s.api."):
+            served.add(name)
+            pending += re.findall(r'"#/\$defs/(.+?)"', json.dumps(definitions()[name]))
+    return sorted(served)
 
 
 def field_numbers(source: GoSource) -> dict[str, Any]:

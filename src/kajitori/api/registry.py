@@ -25,6 +25,7 @@ from kajitori.api.kinds import (
     rbac,
     scheduling,
     storage,
+    storage_migration,
 )
 from kajitori.api.resource import Resource
 from kajitori.api.served import is_served, served
@@ -56,7 +57,12 @@ _MODULES = (
 
 BUILTIN: tuple[Resource, ...] = tuple(resource for module in _MODULES for resource in module.RESOURCES)
 """The kinds of the default version with its default gates."""
-GATED: tuple[Resource, ...] = (*pod_groups.RESOURCES,)
+GATED: tuple[Resource, ...] = (
+    *certificates.GATED,
+    dynamic_resources.DEVICE_TAINT_RULE,
+    *pod_groups.RESOURCES,
+    storage_migration.STORAGE_VERSION_MIGRATION,
+)
 """The kinds that need a gate which is off by default; see `kajitori.upstream.api_versions`."""
 BUILT_IN_GROUPS = frozenset(resource.group for resource in (*BUILTIN, *GATED) if resource.group)
 

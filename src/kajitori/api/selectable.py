@@ -88,4 +88,6 @@ SERVICE = _paths("spec.clusterIP", "spec.type")
 REPLICAS = _paths("status.replicas", absent="0")
 JOB: Fields = {"status.successful": _at("status", "succeeded", absent="0")}
 CERTIFICATE_SIGNING_REQUEST = _paths("spec.signerName")
+CLUSTER_TRUST_BUNDLE = _paths("spec.signerName")
+POD_CERTIFICATE_REQUEST = _paths("spec.signerName", "spec.podName", "spec.nodeName")
 RESOURCE_SLICE = _paths("spec.nodeName", "spec.driver")

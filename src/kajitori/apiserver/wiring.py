@@ -56,6 +56,7 @@ from kajitori.apiserver.bootstrap.apply import bootstrap
 from kajitori.apiserver.bootstrap.cluster import ClusterFacts
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.policy import node_rules
+from kajitori.apiserver.certificates.pod_requests import PodCertificateHooks
 from kajitori.apiserver.certificates.signer import LIFETIME_MAX_S, CAs, CertificateSigner
 from kajitori.apiserver.certificates.signing_requests import SigningRequestHooks
 from kajitori.apiserver.customresources import definitions
@@ -69,6 +70,7 @@ from kajitori.apiserver.pods.scheduler_relay import SchedulerRelay
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import AdmissionPlugin, Authorizer, Objects
 from kajitori.apiserver.requests.types import Handler, HandlerKey
+from kajitori.apiserver.rest.taint_times import TaintRuleHooks
 from kajitori.apiserver.reviews.access import AccessReviews
 from kajitori.apiserver.reviews.tokens import IdentityReviews
 from kajitori.apiserver.serviceaccounts.issuer_discovery import IssuerDiscovery
@@ -351,6 +353,8 @@ def build(
             (definitions.CRD.group, definitions.CRD.plural): [custom],
             (core.NODE.group, core.NODE.plural): [NodeRemovalHooks(authorizer)],
             (_CSR.group, _CSR.plural): [SigningRequestHooks()],
+            (_CSR.group, "podcertificaterequests"): [PodCertificateHooks(authorizer, clock)],
+            (_CLAIM.group, "devicetaintrules"): [TaintRuleHooks(clock)],
         },
         server_address=with_port(config.advertised_address, config.port),
         user_headers=tuple({*STANDARD.all, *config.authentication.trust.headers.all}),

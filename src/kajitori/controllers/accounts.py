@@ -17,6 +17,9 @@ ACCOUNTS = {
     "job-controller": "job-controller",
     "job-orphan-controller": "job-controller",
     "kajitori.io/local-path": "local-path-provisioner",
+    "kube-apiserver-serving-clustertrustbundle-publisher-controller": (
+        "kube-apiserver-serving-clustertrustbundle-publisher"
+    ),
     "legacy-serviceaccount-token-cleaner-controller": "legacy-service-account-token-cleaner",
     "local-path-snapshot-content-controller": "local-path-provisioner",
     "local-path-snapshot-controller": "local-path-provisioner",
@@ -30,6 +33,7 @@ ACCOUNTS = {
     "pod-garbage-collector-controller": "pod-garbage-collector",
     "pv-protection-controller": "pv-protection-controller",
     "pvc-protection-controller": "pvc-protection-controller",
+    "podcertificaterequest-cleaner-controller": "podcertificaterequestcleaner",
     "podgroup-protection-controller": "podgroup-protection-controller",
     "replicaset-controller": "replicaset-controller",
     "replication-controller": "replication-controller",
@@ -41,6 +45,7 @@ ACCOUNTS = {
     "service-lb-controller": "service-controller",
     "stale-disruption-controller": "disruption-controller",
     "statefulset-controller": "statefulset-controller",
+    "storage-version-migrator-controller": "storage-version-migrator-controller",
     "taint-eviction-controller": "node-controller",
     "token-cleaner-controller": "token-cleaner",
     "ttl-after-finished-controller": "ttl-after-finished-controller",

@@ -2,7 +2,7 @@
 
 from kajitori.controllers.autoscaling.controller import HorizontalPodAutoscalerController
 from kajitori.controllers.bootstrap_tokens import BootstrapSigner, BootstrapTokenCleaner
-from kajitori.controllers.certificates import SigningRequestCleaner
+from kajitori.controllers.certificates import PodRequestCleaner, SigningRequestCleaner
 from kajitori.controllers.controller import Factory
 from kajitori.controllers.cronjob.controller import CronJobController
 from kajitori.controllers.daemonset.controller import DaemonSetController
@@ -35,6 +35,8 @@ from kajitori.controllers.snapshots.binder import SnapshotBinder
 from kajitori.controllers.snapshots.contents import SnapshotContents
 from kajitori.controllers.stale_disruptions import StaleDisruptionController
 from kajitori.controllers.statefulset.controller import StatefulSetController
+from kajitori.controllers.storage_migration import StorageVersionMigrator
+from kajitori.controllers.trust_bundles import ServingBundlePublisher
 from kajitori.controllers.volumes.attach_detach import AttachDetachController
 from kajitori.controllers.volumes.claims import ClaimBinder
 from kajitori.controllers.volumes.ephemeral import EphemeralVolumeController
@@ -58,6 +60,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "garbage-collector-controller": (GarbageCollector,),
     "horizontal-pod-autoscaler-controller": (HorizontalPodAutoscalerController,),
     "job-controller": (JobController, OrphanedJobPodController),
+    "kube-apiserver-serving-clustertrustbundle-publisher-controller": (ServingBundlePublisher,),
     "legacy-serviceaccount-token-cleaner-controller": (LegacyTokenCleaner,),
     "local-path-provisioner": (LocalPathProvisioner, SnapshotBinder, SnapshotContents),
     "namespace-controller": (NamespaceController,),
@@ -69,6 +72,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "persistentvolume-protection-controller": (VolumeProtection,),
     "persistentvolumeclaim-protection-controller": (ClaimProtection,),
     "pod-garbage-collector-controller": (PodGarbageCollector,),
+    "podcertificaterequest-cleaner-controller": (PodRequestCleaner,),
     "podgroup-protection-controller": (PodGroupProtection,),
     "replicaset-controller": (ReplicaSetController,),
     "replicationcontroller-controller": (ReplicationControllerController,),
@@ -78,6 +82,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "service-lb-controller": (LoadBalancerController,),
     "serviceaccount-controller": (ServiceAccountController,),
     "statefulset-controller": (StatefulSetController,),
+    "storage-version-migrator-controller": (StorageVersionMigrator,),
     "taint-eviction-controller": (TaintEvictionController,),
     "token-cleaner-controller": (BootstrapTokenCleaner,),
     "ttl-after-finished-controller": (TtlAfterFinishedController,),
@@ -85,12 +90,18 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "volumeattributesclass-protection-controller": (AttributesProtection,),
 }
 """Maps upstream's names, which `names` lists too, to the controllers."""
+_GATES: dict[Factory, str] = {
+    ServingBundlePublisher: "ClusterTrustBundle",
+    PodRequestCleaner: "PodCertificateRequest",
+    StorageVersionMigrator: "StorageVersionMigrator",
+}
 
 
 def chosen(choice: Choice, *, pod_groups: bool = False) -> tuple[Factory, ...]:
     """The controllers to run. Discovery is always among them, because all others need the list of kinds."""
     pod_groups = pod_groups or enabled("GenericWorkload")
     wanted = (loop for name, loops in LOOPS.items() if choice.runs(name) for loop in loops)
+    wanted = (loop for loop in wanted if loop not in _GATES or enabled(_GATES[loop]))
     return (DiscoveryController, *(loop for loop in wanted if pod_groups or loop is not PodGroupProtection))
 
 

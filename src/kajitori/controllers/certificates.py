@@ -1,16 +1,19 @@
-"""Deletes certificate signing requests that are no longer needed."""
+"""Deletes requests for certificates that are no longer needed."""
 
 import math
 from collections.abc import Iterable
 
-from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
+from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST, POD_CERTIFICATE_REQUEST
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.served import served
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
 
 DECIDED_S, UNDECIDED_S = 3600.0, 24 * 3600.0
 """How long a request is kept after it was signed, denied or failed, and how long while it is still undecided."""
+POD_REQUEST_S = 15 * 60.0
+"""How long a PodCertificateRequest is kept. A kubelet that still waits makes a new one."""
 
 
 def forgotten_at_s(request: Object) -> float:
@@ -46,4 +49,25 @@ class SigningRequestCleaner(Controller):
         if left_s > 0:
             return left_s if left_s < math.inf else None
         await self.writes.delete(CERTIFICATE_SIGNING_REQUEST, request)
+        return None
+
+
+class PodRequestCleaner(Controller):
+    name = "podcertificaterequest-cleaner-controller"
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.resource = served(POD_CERTIFICATE_REQUEST)
+        self.requests = context.informer(self.resource)
+
+    def sources(self) -> Iterable[Source]:
+        return (own(self.resource),)
+
+    async def reconcile(self, key: ObjectKey) -> float | None:
+        if (request := self.requests.get(key)) is None:
+            return None
+        left_s = parse_timestamp(request["metadata"]["creationTimestamp"]) + POD_REQUEST_S - self.clock.now()
+        if left_s > 0:
+            return left_s
+        await self.writes.delete(self.resource, request)
         return None

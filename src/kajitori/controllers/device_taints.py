@@ -1,21 +1,32 @@
-"""Deletes pods whose devices have a NoExecute taint, at once or when their claim's toleration expires (KEP-5055)."""
+"""Deletes pods whose devices have a NoExecute taint, at once or when their claim's toleration expires (KEP-5055).
 
+Taints come from ResourceSlices and from DeviceTaintRules. A key without a namespace is that of a rule, whose status
+reports the progress.
+"""
+
+from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from kajitori.api.kinds.core import POD
-from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, namespace_of, uid_of
+from kajitori.api.kinds.dynamic_resources import DEVICE_TAINT_RULE, RESOURCE_CLAIM, RESOURCE_SLICE
+from kajitori.api.meta import Object, ObjectKey, condition_of, is_deleting, key_of, namespace_of, uid_of
+from kajitori.api.objects.device_taints import selects_device
 from kajitori.api.objects.node_fit import tolerates
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.objects.resource_claims import allocated_devices, allocation_of, consumers_of, is_reserved_for
-from kajitori.api.times import parse_timestamp
+from kajitori.api.resource import Resource
+from kajitori.api.served import is_served, served
+from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped
 from kajitori.controllers.nodes.eviction import disruption, with_condition
 from kajitori.controllers.resource_claims import claims_of
+from kajitori.controllers.taint_rule_status import CONDITION, Impact, eviction_condition
 
 BY_POOL = "device pool"
 BY_TAINTED_POOL = "pool with tainted devices"
+STATUS_PERIOD_S = 10.0
+"""The shortest time between two reports on one generation of a rule."""
 _REASON = "DeviceTaintManagerEviction"
 
 
@@ -42,34 +53,57 @@ class DeviceTaintEvictionController(Controller):
         self.events = context.recorder(self.name)
         self._seen_s: dict[ObjectKey, float] = {}
         """Pods that are to be evicted later, with the time when that was first noticed."""
+        self._rule_kind = served(DEVICE_TAINT_RULE) if is_served(DEVICE_TAINT_RULE) else None
+        self._rules = context.informer(self._rule_kind) if self._rule_kind else None
+        self._evicted: dict[ObjectKey, Counter[str]] = {}
+        """The number of evicted pods, by the key and the UID of the rule."""
 
     def sources(self) -> Iterable[Source]:
-        return (
-            mapped(
-                POD, self._if_concerned, changed=lambda new, old: node_name(new) != node_name(old), only=WITH_CLAIMS
-            ),
-            mapped(RESOURCE_CLAIM, self._pods_of_claim),
-            mapped(RESOURCE_SLICE, self._pods_of_slice),
+        yield mapped(
+            POD, self._if_concerned, changed=lambda new, old: node_name(new) != node_name(old), only=WITH_CLAIMS
         )
+        yield mapped(RESOURCE_CLAIM, self._pods_of_claim)
+        yield mapped(RESOURCE_SLICE, self._pods_of_slice)
+        if self._rule_kind:
+            yield mapped(
+                self._rule_kind,
+                lambda rule: [key_of(rule), *self._pods_of_rule(rule)],
+                changed=lambda new, old: new["spec"] != old["spec"] or uid_of(new) != uid_of(old),
+            )
+
+    def _evicting_rules(self) -> list[Object]:
+        rules = self._rules.list() if self._rules else ()
+        return [rule for rule in rules if rule["spec"]["taint"]["effect"] == "NoExecute"]
+
+    def _pods_of_rule(self, rule: Object) -> set[ObjectKey]:
+        claims = (claim for claim in self.claims.list() if _selected(rule, allocated_devices(allocation_of(claim))))
+        return {key for claim in claims for key in _consumers(claim)}
 
     def _if_concerned(self, pod: Object) -> list[ObjectKey]:
         return [key_of(pod)] if node_name(pod) and claims_of(pod) else []
 
     def _pods_of_claim(self, claim: Object) -> list[ObjectKey]:
-        if not self._seen_s and not any(self.slices.by_index(BY_TAINTED_POOL, p) for p in _pools_of_claim(claim)):
-            return []
-        return [ObjectKey(namespace_of(claim), consumer["name"]) for consumer in consumers_of(claim)]
+        is_tainted = any(self.slices.by_index(BY_TAINTED_POOL, pool) for pool in _pools_of_claim(claim))
+        return _consumers(claim) if is_tainted or self._seen_s or self._evicting_rules() else []
 
     def _pods_of_slice(self, resource_slice: Object) -> list[ObjectKey]:
         claims = self.claims.by_index(BY_POOL, _pool_of_slice(resource_slice))
         return [key for claim in claims for key in self._pods_of_claim(claim)]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
+        if self._rule_kind and not key.namespace:
+            return await self._report(self._rule_kind, key)
         pod, now_s = self.pods.get(key), self.clock.now()
-        if pod is None or not node_name(pod) or is_deleting(pod) or is_terminal(pod):
+        if pod is None or not _is_running(pod):
             self._seen_s.pop(key, None)
             return None
-        due_s = min(self._eviction_times_s(pod, self._seen_s.get(key, now_s)), default=None)
+        seen_s, results = self._seen_s.get(key, now_s), self._devices_of(pod)
+        times_s = [_due_s(result, taint, seen_s) for result in results for taint in self._taints_of(result)]
+        by_rule = [(rule, _rule_due_s(rule, results, seen_s)) for rule in self._evicting_rules()]
+        rules = [rule for rule, due_s in by_rule if due_s is not None]
+        for rule in rules:
+            self.queue.add_after(key_of(rule), STATUS_PERIOD_S)
+        due_s = _earliest([*times_s, *(due_s for _, due_s in by_rule)])
         if due_s is None:
             if self._seen_s.pop(key, None) is not None:
                 self.events.event(pod, "Normal", _REASON, "Cancelling deletion")
@@ -81,23 +115,80 @@ class DeviceTaintEvictionController(Controller):
         condition = disruption("DeletionByDeviceTaintManager", message, now_s)
         await self.writes.update_status(POD, pod, with_condition(pod, condition))
         self.events.event(pod, "Normal", _REASON, "Marking for deletion")
-        await self.writes.delete(POD, pod)
+        if await self.writes.delete(POD, pod):
+            for rule in rules:
+                self._evicted.setdefault(key_of(rule), Counter())[uid_of(rule)] += 1
+                self.queue.add(key_of(rule))
         self._seen_s.pop(key, None)
         return None
 
-    def _eviction_times_s(self, pod: Object, seen_s: float) -> Iterator[float]:
-        for claim in filter(None, map(self.claims.get, claims_of(pod))):
-            for result in allocated_devices(allocation_of(claim)) if is_reserved_for(claim, uid_of(pod)) else ():
-                for taint in self._taints_of(result):
-                    if (due_s := eviction_time_s(result.get("tolerations") or (), taint, seen_s)) is not None:
-                        yield due_s
+    async def _report(self, resource: Resource, key: ObjectKey) -> float | None:
+        if (rule := self.context.get(resource, key)) is None:
+            self._evicted.pop(key, None)
+            return None
+        known, now_s = dict(condition_of(rule, CONDITION) or {}), self.clock.now()
+        since = known.pop("lastTransitionTime", None)
+        if since and known.get("observedGeneration") == rule["metadata"]["generation"]:
+            if rule["spec"]["taint"]["effect"] == "None":
+                return None
+            if 0 < (left_s := parse_timestamp(since) + STATUS_PERIOD_S - now_s) <= STATUS_PERIOD_S:
+                return left_s
+        condition = eviction_condition(rule, self._impact(rule))
+        if condition != known:
+            others = [each for each in (rule.get("status") or {}).get("conditions") or () if each["type"] != CONDITION]
+            conditions = [*others, {**condition, "lastTransitionTime": timestamp(now_s)}]
+            await self.writes.update_status(resource, rule, {"conditions": conditions})
+        return STATUS_PERIOD_S if condition["status"] == "True" else None
+
+    def _impact(self, rule: Object) -> Impact:
+        evicting = {**rule, "spec": {**rule["spec"], "taint": {**rule["spec"]["taint"], "effect": "NoExecute"}}}
+        pods = filter(_is_running, filter(None, map(self.pods.get, self._pods_of_rule(rule))))
+        pending = [key_of(pod) for pod in pods if _rule_due_s(evicting, self._devices_of(pod), 0.0) is not None]
+        published = sum(
+            selects_device(rule, each["spec"]["driver"], each["spec"]["pool"]["name"], device["name"])
+            for each in filter(self._is_newest, self.slices.list())
+            for device in each["spec"].get("devices") or ()
+        )
+        allocated = sum(len(_selected(rule, allocated_devices(allocation_of(each)))) for each in self.claims.list())
+        return Impact(pending, self._evicted.get(key_of(rule), Counter())[uid_of(rule)], published, allocated)
+
+    def _devices_of(self, pod: Object) -> list[Object]:
+        claims = (each for each in map(self.claims.get, claims_of(pod)) if each and is_reserved_for(each, uid_of(pod)))
+        return [result for claim in claims for result in allocated_devices(allocation_of(claim))]
+
+    def _is_newest(self, resource_slice: Object) -> bool:
+        """Only the newest generation of a pool counts."""
+        of_pool = self.slices.by_index(BY_POOL, _pool_of_slice(resource_slice))
+        return _generation(resource_slice) == max(map(_generation, of_pool))
 
     def _taints_of(self, result: Object) -> Iterator[Object]:
-        """Only the newest generation of a pool counts."""
-        pool = f"{result['driver']}/{result['pool']}"
-        for tainted in self.slices.by_index(BY_TAINTED_POOL, pool):
-            if _generation(tainted) == max(map(_generation, self.slices.by_index(BY_POOL, pool))):
-                yield from (taint for device, taint in _taints(tainted) if device == result["device"])
+        tainted = self.slices.by_index(BY_TAINTED_POOL, f"{result['driver']}/{result['pool']}")
+        for each in filter(self._is_newest, tainted):
+            yield from (taint for device, taint in _taints(each) if device == result["device"])
+
+
+def _is_running(pod: Object) -> bool:
+    return bool(node_name(pod)) and not is_deleting(pod) and not is_terminal(pod)
+
+
+def _consumers(claim: Object) -> list[ObjectKey]:
+    return [ObjectKey(namespace_of(claim), consumer["name"]) for consumer in consumers_of(claim)]
+
+
+def _selected(rule: Object, results: Iterable[Object]) -> list[Object]:
+    return [each for each in results if selects_device(rule, each["driver"], each["pool"], each["device"])]
+
+
+def _due_s(result: Object, taint: Object, seen_s: float) -> float | None:
+    return eviction_time_s(result.get("tolerations") or (), taint, seen_s)
+
+
+def _rule_due_s(rule: Object, results: Iterable[Object], seen_s: float) -> float | None:
+    return _earliest(_due_s(result, rule["spec"]["taint"], seen_s) for result in _selected(rule, results))
+
+
+def _earliest(times_s: Iterable[float | None]) -> float | None:
+    return min((each for each in times_s if each is not None), default=None)
 
 
 def _taints(resource_slice: Object) -> Iterator[tuple[str, Object]]:

@@ -75,6 +75,12 @@ class Kinds:
         """The kind in the preferred one of its served versions."""
         return self._by_group_kind.get((group, kind))
 
+    def by_group_plural(self, group: str, plural: str) -> Resource | None:
+        """The resource in the preferred one of its served versions."""
+        return next(
+            (each for each in self._by_group_kind.values() if (each.group, each.plural) == (group, plural)), None
+        )
+
     def subscribe(self, handler: KindHandler) -> None:
         """Call `handler` with every change of every kind, including kinds that appear later."""
         self._handlers.append(handler)

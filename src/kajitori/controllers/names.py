@@ -23,6 +23,7 @@ ALIASES = {
     "garbage-collector-controller": "garbagecollector",
     "horizontal-pod-autoscaler-controller": "horizontalpodautoscaling",
     "job-controller": "job",
+    "kube-apiserver-serving-clustertrustbundle-publisher-controller": "",
     "legacy-serviceaccount-token-cleaner-controller": "legacy-service-account-token-cleaner",
     "local-path-provisioner": "",
     "namespace-controller": "namespace",
@@ -34,6 +35,7 @@ ALIASES = {
     "persistentvolume-protection-controller": "pv-protection",
     "persistentvolumeclaim-protection-controller": "pvc-protection",
     "pod-garbage-collector-controller": "podgc",
+    "podcertificaterequest-cleaner-controller": "",
     "podgroup-protection-controller": "",
     "replicaset-controller": "replicaset",
     "replicationcontroller-controller": "replicationcontroller",
@@ -45,6 +47,7 @@ ALIASES = {
     "serviceaccount-controller": "serviceaccount",
     "serviceaccount-token-controller": "serviceaccount-token",
     "statefulset-controller": "statefulset",
+    "storage-version-migrator-controller": "svm",
     "taint-eviction-controller": "",
     "token-cleaner-controller": "tokencleaner",
     "ttl-after-finished-controller": "ttl-after-finished",
@@ -56,13 +59,10 @@ ALIASES = {
 
 ABSENT = {
     "cloud-node-lifecycle-controller": "cloud-node-lifecycle",
-    "kube-apiserver-serving-clustertrustbundle-publisher-controller": "",
     "node-route-controller": "route",
     "persistentvolume-expander-controller": "persistentvolume-expander",
-    "podcertificaterequest-cleaner-controller": "",
     "resourcepoolstatusrequest-controller": "",
     "selinux-warning-controller": "",
-    "storage-version-migrator-controller": "svm",
     "storageversion-garbage-collector-controller": "storage-version-gc",
 }
 """Upstream's controllers that do not exist here; the option accepts their names."""

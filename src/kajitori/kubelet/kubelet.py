@@ -55,6 +55,8 @@ from kajitori.kubelet.runtime.containerd_config import read_host_traits
 from kajitori.kubelet.runtime.interface import AroundPull, ContainerRecord, Runtime
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import CtrImageMounter
+from kajitori.kubelet.volumes.pod_certificates import PodCertificates
+from kajitori.kubelet.volumes.trust_bundles import TrustBundles
 
 logger = logging.getLogger(__name__)
 
@@ -115,6 +117,8 @@ class Kubelet:
             self._check_node,
         )
         self._objects = WatchedObjects(client, cache, clock, self._objects_changed)
+        self._bundles = TrustBundles(cache, clock, self._objects_changed)
+        self._certificates = PodCertificates(client, cache, clock, config.node_name, self._objects_changed, self._warn)
         self._csi = CsiPlugin(config, client, cache, clock, Contents(self._objects, clock), self._objects_changed)
         self.plugins = PluginWatcher(config, clock)
         self.plugins.handlers[CSI_PLUGIN] = self._csi.drivers
@@ -202,6 +206,7 @@ class Kubelet:
         finally:
             for task in self._tasks.values():
                 task.cancel()
+            self._certificates.close()
             await events.close()
 
     def _new_context(self, events: EventRecorder, machine: Machine, volumes: VolumeReconciler) -> NodeContext:
@@ -214,7 +219,7 @@ class Kubelet:
             clock=self._clock,
             images=Images(self._runtime, self._clock, objects, self.config, self.metrics, self._copy_image, loaded),
             objects=objects,
-            contents=Contents(objects, self._clock),
+            contents=Contents(objects, self._clock, self._bundles, self._certificates),
             image_mounter=CtrImageMounter(
                 self.config.containerd.socket, read_host_traits(self.config.containerd.root).snapshotter
             ),
@@ -432,6 +437,10 @@ class Kubelet:
     def _objects_changed(self, pod_uid: str) -> None:
         if worker := self.workers.get(pod_uid):
             worker.objects_changed()
+
+    def _warn(self, pod: Object, reason: str, message: str) -> None:
+        if self._context is not None:
+            self._context.events.event(pod, "Warning", reason, message)
 
     def sync_problem(self) -> str:
         """The reason why the agent may no longer know what runs; "" when it does."""

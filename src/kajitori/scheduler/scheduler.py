@@ -30,7 +30,7 @@ from kajitori.scheduler.placements import Attempt
 from kajitori.scheduler.queueing.queue import BACKOFF, UNSCHEDULABLE_MAX_S
 from kajitori.scheduler.results.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, Reporter
 from kajitori.scheduler.scoring import ScoreLog
-from kajitori.scheduler.watches import InformerStore, Watches
+from kajitori.scheduler.watches import Watches, store_of
 
 NAME = DEFAULT_SCHEDULER
 
@@ -69,7 +69,7 @@ class Scheduler:
             clock,
             profiles,
             backoff,
-            lambda kind: InformerStore(cache.informer(kind)),
+            lambda kind: store_of(cache, kind),
             unschedulable_max_s=unschedulable_max_s,
             records=records,
             nodes=nodes,

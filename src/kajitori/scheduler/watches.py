@@ -7,6 +7,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.api.resource import Resource
+from kajitori.api.served import is_served, served
 from kajitori.client.cache import Cache
 from kajitori.client.informer import Informer
 from kajitori.client.interface import WatchEventType
@@ -32,6 +33,11 @@ class InformerStore(Mapping[ObjectKey, Object]):
         return len(self._informer.list())
 
 
+def store_of(cache: Cache, kind: Resource) -> Mapping[ObjectKey, Object]:
+    """A kind whose feature gate is off has no objects."""
+    return InformerStore(cache.informer(served(kind))) if is_served(kind) else {}
+
+
 class Watches:
     """`on_gone(uid)` is called when a pod has finished or was deleted."""
 
@@ -39,7 +45,7 @@ class Watches:
         self._state = state
         self._on_gone = on_gone
         self.nodes, self.pods = cache.informer(core.NODE), cache.informer(core.POD)
-        others = {resource: cache.informer(resource) for resource in state.cluster.stores}
+        others = {kind: cache.informer(served(kind)) for kind in state.cluster.stores if is_served(kind)}
         self.informers = [self.nodes, *others.values(), self.pods]
         self._ends = [
             *(each.subscribe(partial(self._on_object, resource)) for resource, each in others.items()),

@@ -1,10 +1,11 @@
-"""The Secrets and ConfigMaps without which a kubelet does not start a pod's containers. Pure."""
+"""The Secrets, ConfigMaps and trust bundles without which a kubelet does not start a pod's containers. Pure."""
 
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, namespace_of
 from kajitori.api.objects.pods import containers_of
+from kajitori.api.objects.trust_bundles import missing_message, selected
 
 SECRET, CONFIG_MAP = "Secret", "ConfigMap"
 _ROOT_CA = "kube-root-ca.crt"
@@ -80,3 +81,20 @@ def missing(pod: Object, found: Mapping[tuple[str, str], Object | None]) -> Miss
             return Missing(f'MountVolume.SetUp failed for volume "{each.volume}" : {why}')
         environment.setdefault(each.container, why)
     return Missing("", environment) if environment else NOTHING
+
+
+def trust_bundle_sources(pod: Object) -> list[tuple[str, Object]]:
+    """The sources that are not optional, each with the name of its volume."""
+    return [
+        (volume["name"], source)
+        for volume in pod["spec"].get("volumes") or ()
+        for part in (volume.get("projected") or {}).get("sources") or ()
+        if (source := part.get("clusterTrustBundle")) and not source.get("optional")
+    ]
+
+
+def missing_bundle(sources: list[tuple[str, Object]], bundles: list[Object]) -> Missing | None:
+    for volume, source in sources:
+        if not selected(source, bundles):
+            return Missing(f'MountVolume.SetUp failed for volume "{volume}" : {missing_message(source)}')
+    return None

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.certificates import CLUSTER_TRUST_BUNDLE
 from kajitori.api.kinds.core import CONFIG_MAP, POD, SECRET
 from kajitori.api.meta import (
     Object,
@@ -18,6 +19,7 @@ from kajitori.api.meta import (
 )
 from kajitori.api.objects.pods import TERMINAL, is_ready, is_terminal, node_name, phase
 from kajitori.api.objects.resource_claims import ClaimProblem, failed_prepare_message
+from kajitori.api.served import is_served, served
 from kajitori.api.times import timestamp
 from kajitori.client.cache import Informer
 from kajitori.client.events import NORMAL, WARNING
@@ -194,6 +196,10 @@ class SimulatedPods:
             if (each.kind, each.name) not in found:
                 found[each.kind, each.name] = await self._get(each, namespace_of(pod))
         missing = references.missing(pod, found) if found else references.NOTHING
+        sources = references.trust_bundle_sources(pod) if phase(pod) != "Running" and not missing.volume else []
+        if sources and is_served(CLUSTER_TRUST_BUNDLE):
+            bundles = await self._client.list(served(CLUSTER_TRUST_BUNDLE))
+            missing = references.missing_bundle(sources, bundles.items) or missing
         if self._volumes.awaits_attachment(pod) and phase(pod) != "Running":
             return missing._replace(attachment=True)
         try:

@@ -133,6 +133,11 @@ api.certificates.v1.CertificateSigningRequest: {implemented: apiVersion kind met
 api.certificates.v1.CertificateSigningRequestCondition: {implemented: lastTransitionTime lastUpdateTime message reason status type}
 api.certificates.v1.CertificateSigningRequestSpec: {implemented: expirationSeconds extra groups request signerName uid usages username}
 api.certificates.v1.CertificateSigningRequestStatus: {implemented: certificate conditions}
+api.certificates.v1beta1.ClusterTrustBundle: {gated: apiVersion kind metadata spec}
+api.certificates.v1beta1.ClusterTrustBundleSpec: {gated: signerName trustBundle}
+api.certificates.v1beta1.PodCertificateRequest: {gated: apiVersion kind metadata spec status}
+api.certificates.v1beta1.PodCertificateRequestSpec: {gated: maxExpirationSeconds nodeName nodeUID pkixPublicKey podName podUID proofOfPossession serviceAccountName serviceAccountUID signerName stubPKCS10Request unverifiedUserAnnotations}
+api.certificates.v1beta1.PodCertificateRequestStatus: {gated: beginRefreshAt certificateChain conditions notAfter notBefore}
 api.coordination.v1.Lease: {implemented: apiVersion kind metadata spec}
 api.coordination.v1.LeaseSpec: {implemented: acquireTime holderIdentity leaseDurationSeconds leaseTransitions renewTime, gated: preferredHolder strategy}
 api.core.v1.AWSElasticBlockStoreVolumeSource: {stored: fsType partition readOnly volumeID}
@@ -454,6 +459,11 @@ api.resource.v1.ResourceClaimTemplateSpec: {implemented: metadata spec}
 api.resource.v1.ResourcePool: {implemented: generation name resourceSliceCount}
 api.resource.v1.ResourceSlice: {implemented: apiVersion kind metadata spec}
 api.resource.v1.ResourceSliceSpec: {implemented: allNodes devices driver nodeName nodeSelector perDeviceNodeSelection pool sharedCounters}
+api.resource.v1beta2.DeviceTaint: {gated: effect key timeAdded value}
+api.resource.v1beta2.DeviceTaintRule: {gated: apiVersion kind metadata spec status}
+api.resource.v1beta2.DeviceTaintRuleSpec: {gated: deviceSelector taint}
+api.resource.v1beta2.DeviceTaintRuleStatus: {gated: conditions}
+api.resource.v1beta2.DeviceTaintSelector: {gated: device driver pool}
 api.scheduling.v1.PriorityClass: {implemented: apiVersion description globalDefault kind metadata preemptionPolicy value}
 api.scheduling.v1alpha2.GangSchedulingPolicy: {gated: minCount}
 api.scheduling.v1alpha2.PodGroup: {gated: apiVersion kind metadata spec status}
@@ -485,6 +495,9 @@ api.storage.v1.VolumeAttachmentStatus: {implemented: attachError attached attach
 api.storage.v1.VolumeAttributesClass: {implemented: apiVersion driverName kind metadata parameters}
 api.storage.v1.VolumeError: {implemented: errorCode message time}
 api.storage.v1.VolumeNodeResources: {implemented: count}
+api.storagemigration.v1beta1.StorageVersionMigration: {gated: apiVersion kind metadata spec status}
+api.storagemigration.v1beta1.StorageVersionMigrationSpec: {gated: resource}
+api.storagemigration.v1beta1.StorageVersionMigrationStatus: {gated: conditions resourceVersion}
 apiextensions-apiserver.pkg.apis.apiextensions.v1.CustomResourceColumnDefinition: {implemented: description format jsonPath name priority type}
 apiextensions-apiserver.pkg.apis.apiextensions.v1.CustomResourceConversion: {implemented: strategy webhook}
 apiextensions-apiserver.pkg.apis.apiextensions.v1.CustomResourceDefinition: {implemented: apiVersion kind metadata spec status}

@@ -2,8 +2,13 @@
 
 SWITCHABLE = frozenset(
     (
+        "ClusterTrustBundle",
+        "ClusterTrustBundleProjection",
+        "DRADeviceTaintRules",
         "GangScheduling",
         "GenericWorkload",
         "HPAConfigurableTolerance",
+        "PodCertificateRequest",
+        "StorageVersionMigrator",
     )
 )

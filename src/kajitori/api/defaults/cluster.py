@@ -126,6 +126,10 @@ def prepare_resource_slice(resource_slice: Object) -> None:
             fill(taint, timeAdded=created)
 
 
+def default_pod_certificate_request(request: Object) -> None:
+    part(request, "spec").setdefault("maxExpirationSeconds", 86400)
+
+
 def default_resource_claim_template(template: Object) -> None:
     default_resource_claim_spec(part(template, "spec", "spec"))
 

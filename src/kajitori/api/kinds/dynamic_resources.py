@@ -2,6 +2,7 @@
 
 from kajitori.api import selectable
 from kajitori.api.columns import cluster as cluster_columns
+from kajitori.api.columns import gated as gated_columns
 from kajitori.api.defaults import cluster
 from kajitori.api.defaults.status import begin_with, keep_status
 from kajitori.api.resource import Resource
@@ -74,6 +75,23 @@ RESOURCE_SLICE = Resource(
     writes=Writes(changes_first=True),
     deletes=Deletes(shows_object=True),
 )
+
+DEVICE_TAINT_RULE = Resource(
+    group="resource.k8s.io",
+    version="v1beta2",
+    kind="DeviceTaintRule",
+    plural="devicetaintrules",
+    namespaced=False,
+    definition="io.k8s.api.resource.v1beta2.DeviceTaintRule",
+    subresources=(status(resource_slices.validate_taint_rule_status, keeps=METADATA),),
+    columns=gated_columns.DEVICE_TAINT_RULE,
+    validate=resource_slices.validate_taint_rule,
+    prepare_create=begin_with({}),
+    prepare_update=keep_status,
+    counts_generation=True,
+    deletes=Deletes(shows_object=True),
+)
+"""It needs a feature gate."""
 
 RESOURCES = (
     DEVICE_CLASS,

@@ -1,5 +1,5 @@
 """Slices of a device pool (KEP-4381): devices with attributes, capacity, taints and counters, and the nodes that can
-use them."""
+use them. Also DeviceTaintRules, which add taints to them."""
 
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -13,13 +13,14 @@ from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import Errors, driver_name, limited, must, must_be_given, one_of
 from kajitori.api.validation.dynamic_resources import TAINT_EFFECTS, each_of, qualified_name
 from kajitori.api.validation.placement import node_selector
+from kajitori.api.validation.statuses import conditions as standard_conditions
 from kajitori.api.values.quantity import compare, parse
 from kajitori.api.values.quantity import value as whole_value
 
 _POOL_NAME_BYTES_MAX, _VALUE_BYTES_MAX, _KEY_SHOWN_MAX = 253, 64, 63 + 1 + 32
 _DEVICES_MAX, _ADVANCED_DEVICES_MAX, _TAINTS_MAX, _CONDITIONS_MAX = 128, 64, 16, 4
 _ENTRIES_MAX, _COUNTER_SETS_MAX, _COUNTERS_MAX, _CONSUMED_SETS_MAX = 32, 8, 32, 2
-_VALID_VALUES_MAX = 10
+_VALID_VALUES_MAX, _RULE_CONDITIONS_MAX = 10, 8
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
 _ONE_PLACE = f"exactly one of {', '.join(f'`{name}`' for name in _PLACES)} is required"
 _PLACE_OF_DEVICE = (
@@ -57,15 +58,39 @@ def _resource_slice(spec: Object) -> Errors:
     yield from each_of(spec, "sharedCounters", "spec", _COUNTER_SETS_MAX, _counter_set, named="name")
 
 
-def _pool(pool: Object) -> Errors:
-    name = pool.get("name") or ""
+def validate_taint_rule(rule: Object) -> list[FieldError]:
+    return first_errors(_taint_rule(rule.get("spec") or {}))
+
+
+def _taint_rule(spec: Object) -> Errors:
+    selector, at = spec.get("deviceSelector") or {}, "spec.deviceSelector"
+    if "driver" in selector:
+        yield from driver_name(f"{at}.driver", selector["driver"])
+    if "pool" in selector:
+        yield from pool_name(f"{at}.pool", selector["pool"])
+    if "device" in selector:
+        yield from must(f"{at}.device", selector["device"], label_errors(selector["device"]))
+    yield from _taint("spec.taint", spec.get("taint") or {})
+
+
+def validate_taint_rule_status(new: Object, _old: Object) -> list[FieldError]:
+    status = new.get("status") or {}
+    beyond = limited("status.conditions", status.get("conditions"), _RULE_CONDITIONS_MAX)
+    return [*first_errors(standard_conditions(status)), *beyond]
+
+
+def pool_name(path: str, name: str) -> Errors:
     if not name:
-        yield required("spec.pool.name")
-    else:
-        if len(name) > _POOL_NAME_BYTES_MAX:
-            yield too_long("spec.pool.name", name, _POOL_NAME_BYTES_MAX)
-        for part in name.split("/"):
-            yield from must("spec.pool.name", part, subdomain_errors(part))
+        yield required(path)
+        return
+    if len(name) > _POOL_NAME_BYTES_MAX:
+        yield too_long(path, name, _POOL_NAME_BYTES_MAX)
+    for part in name.split("/"):
+        yield from must(path, part, subdomain_errors(part))
+
+
+def _pool(pool: Object) -> Errors:
+    yield from pool_name("spec.pool.name", pool.get("name") or "")
     count = pool.get("resourceSliceCount", 0)
     if count <= 0:
         yield invalid("spec.pool.resourceSliceCount", count, "must be greater than zero")

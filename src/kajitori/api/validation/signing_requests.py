@@ -4,17 +4,16 @@ import base64
 from functools import partial
 from typing import Any
 
-from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
-from kajitori.api.formats import label_errors, subdomain_errors
+from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import Errors, one_of
+from kajitori.api.validation.signers import signer_name
 from kajitori.api.values import pem
 from kajitori.api.values.go_text import quoted
 
 APPROVED, DENIED, FAILED = "Approved", "Denied", "Failed"
 _EXPIRATION_SECONDS_MIN = 600
 _LEGACY = "kubernetes.io/legacy-unknown"
-_DOMAIN_MAX, _NAME_MAX = 253, 253 + 1 + 253 + 1 + 63
 _CONDITIONS = "status.conditions"
 _USAGES = (
     "any", "cert sign", "client auth", "code signing", "content commitment", "crl sign", "data encipherment",
@@ -72,30 +71,8 @@ def _signer(name: str, before: str) -> Errors:
     path = "spec.signerName"
     if name == _LEGACY and before != _LEGACY:
         yield invalid(path, name, "the legacy signerName is not allowed via this API version")
-        return
-    if not name:
-        yield required(path)
-        return
-    parts = name.split("/")
-    if len(parts) != 2:
-        yield invalid(path, name, "must be a fully qualified domain and path of the form 'example.com/signer-name'")
-        return
-    domain, rest = parts
-    if len(domain) > _DOMAIN_MAX:
-        yield too_long(path, "", _DOMAIN_MAX)
-    labels = domain.split(".")
-    for label in labels:
-        if problems := label_errors(label):
-            yield from (invalid(path, domain, f"validating label {quoted(label)}: {why}") for why in problems)
-            break
-    if len(labels) < 2:
-        yield invalid(path, domain, "should be a domain with at least two segments separated by dots")
-    for label in rest.split("."):
-        if wrong := subdomain_errors(label):
-            yield from (invalid(path, rest, f"validating label {quoted(label)}: {why}") for why in wrong)
-            break
-    if len(name) > _NAME_MAX:
-        yield too_long(path, "", _NAME_MAX)
+    else:
+        yield from signer_name(path, name)
 
 
 def _lifetime(seconds: int | None) -> Errors:

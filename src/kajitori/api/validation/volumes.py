@@ -31,6 +31,7 @@ from kajitori.api.validation.checks import (
 )
 from kajitori.api.validation.downward import resource_field_reference, volume_field_reference
 from kajitori.api.validation.placement import node_selector
+from kajitori.api.validation.projections import CERTIFICATE_PATHS, pod_certificate_source, trust_bundle_source
 from kajitori.api.validation.resources import amount_positive
 from kajitori.api.validation.volume_sources import (
     REMOTE,
@@ -128,7 +129,7 @@ def _downward_file(path: str, item: Object) -> Errors:
     yield from _mode(f"{path}.mode", item.get("mode"))
 
 
-_PROJECTIONS = ("secret", "downwardAPI", "configMap", "serviceAccountToken")
+_PROJECTIONS = ("secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle", "podCertificate")
 
 
 def _projected(path: str, source: Object) -> Errors:
@@ -136,15 +137,14 @@ def _projected(path: str, source: Object) -> Errors:
     paths: set[str] = set()
     for projection, at in each(source, "sources", path):
         given = [name for name in _PROJECTIONS if projection.get(name) is not None]
-        for index, name in enumerate(given):
-            if index:
-                yield forbidden(f"{at}.{name}", "may not specify more than 1 volume type")
-                continue
+        for name in given:
             yield from _projection(at, name, projection[name], path)
-        for used in _projected_paths(projection):
-            if used and used in paths:
-                yield invalid(path, used, "conflicting duplicate paths")
-            paths.add(used)
+            for used, shown in _projected_paths(name, projection[name]):
+                if used and used in paths:
+                    yield invalid(path, shown, "conflicting duplicate paths")
+                paths.add(used)
+        if len(given) > 1:
+            yield forbidden(at, "may not specify more than 1 volume type per source")
 
 
 def _projection(path: str, name: str, source: Object, projected: str) -> Errors:
@@ -166,13 +166,22 @@ def _projection(path: str, name: str, source: Object, projected: str) -> Errors:
             yield required(f"{projected}.path")  # upstream's path lacks the source
         else:
             yield from _file_path(f"{projected}.path", source["path"])
+    elif name == "clusterTrustBundle":
+        yield from trust_bundle_source(at, source)
+        yield from _file_path(f"{at}.path", source.get("path") or "")
+    else:
+        yield from pod_certificate_source(at, source)
+        for field in CERTIFICATE_PATHS:
+            yield from _file_path(f"{at}.{field}", source.get(field) or "")
 
 
-def _projected_paths(projection: Object) -> Iterable[str]:
-    for name in ("secret", "configMap", "downwardAPI"):
-        for item in (projection.get(name) or {}).get("items") or ():
-            yield item.get("path") or ""
-    yield (projection.get("serviceAccountToken") or {}).get("path") or ""
+def _projected_paths(name: str, source: Object) -> Iterable[tuple[str, str]]:
+    """The paths that must be unique, each with the value that an error shows. A token's path need not be."""
+    for item in source.get("items") or ():
+        used = item.get("path") or ""
+        yield used, used if name == "downwardAPI" else source.get("name") or ""
+    for field in {"clusterTrustBundle": ("path",), "podCertificate": CERTIFICATE_PATHS}.get(name, ()):
+        yield source.get(field) or "", source.get(field) or ""
 
 
 def _csi(path: str, source: Object) -> Errors:

@@ -2,8 +2,11 @@
 
 import base64
 import binascii
-from collections.abc import Iterator
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:  # it is slow to import
+    from cryptography.x509 import Certificate
 
 _BEGIN, _END, _DASHES = b"-----BEGIN ", b"-----END ", b"-----"
 
@@ -34,6 +37,26 @@ def blocks(text: bytes) -> Iterator[Block]:
         except binascii.Error:
             continue
         yield Block(type.decode("utf-8", "replace"), has_headers, der)
+
+
+def certificate(der: bytes) -> "Certificate | None":
+    """None if the certificate or one of its extensions is malformed."""
+    from cryptography import x509
+
+    try:
+        found = x509.load_der_x509_certificate(der)
+        _ = found.extensions
+    except (ValueError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+        return None
+    return found
+
+
+def certificates_text(ders: Iterable[bytes]) -> bytes:
+    lines = []
+    for text in map(base64.b64encode, ders):
+        body = (text[at : at + 64] for at in range(0, len(text), 64))
+        lines += [_BEGIN + b"CERTIFICATE" + _DASHES, *body, _END + b"CERTIFICATE" + _DASHES]
+    return b"".join(line + b"\n" for line in lines)
 
 
 def _line_start(text: bytes, what: bytes, at: int) -> int:

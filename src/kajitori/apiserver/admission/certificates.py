@@ -1,4 +1,5 @@
-"""CertificateApproval, CertificateSigning and CertificateSubjectRestriction: permissions for certificate requests."""
+"""CertificateApproval, CertificateSigning, CertificateSubjectRestriction and ClusterTrustBundleAttest: permissions
+for certificate requests and trust bundles."""
 
 import base64
 import binascii
@@ -6,14 +7,12 @@ from typing import TYPE_CHECKING
 
 from kajitori.api.meta import Object
 from kajitori.apiserver.admission.plugin import Plugin, rejection, subject
+from kajitori.apiserver.authz.escalation import only_for_collection
+from kajitori.apiserver.certificates.permissions import may_for_signer
 from kajitori.apiserver.requests.interfaces import (
     AdmissionRequest,
-    Attributes,
     Authorizer,
     Operation,
-    User,
-    Verdict,
-    decided,
 )
 
 if TYPE_CHECKING:  # it is slow to import, and few requests need it
@@ -72,14 +71,21 @@ class CertificateSubjectRestriction(Plugin):
             raise rejection(request, f"use of {_CLIENT_SIGNER} signer with system:masters group is not allowed")
 
 
-async def may_for_signer(authorizer: Authorizer, user: User, verb: str, signer: str) -> bool:
-    """Whether the user has this permission for the signer, either by its name or by `domain/*`."""
-    domain = signer.partition("/")[0]
-    for name in (signer, f"{domain}/*"):
-        verdict, _ = await decided(authorizer, Attributes(user, verb, _GROUP, "v1", "signers", name=name))
-        if verdict is Verdict.ALLOW:
-            return True
-    return False
+class ClusterTrustBundleAttest(Plugin):
+    """Requires the permission to `attest` for the signer, for writing one of its bundles."""
+
+    kinds = frozenset(((_GROUP, "clustertrustbundles"),))
+
+    def __init__(self, authorizer: Authorizer) -> None:
+        self._authorizer = authorizer
+
+    async def validate(self, request: AdmissionRequest) -> None:
+        if request.object is None or not (signer := request.object["spec"].get("signerName")):
+            return
+        if request.old is not None and only_for_collection(request.object, request.old):
+            return
+        if not await may_for_signer(self._authorizer, request.user, "attest", signer):
+            raise rejection(request, f'user not permitted to attest for signerName "{signer}"')
 
 
 def common_name_of(spec: Object) -> str:

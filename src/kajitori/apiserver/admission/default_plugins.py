@@ -9,6 +9,7 @@ from kajitori.apiserver.admission.certificates import (
     CertificateApproval,
     CertificateSigning,
     CertificateSubjectRestriction,
+    ClusterTrustBundleAttest,
 )
 from kajitori.apiserver.admission.default_classes import DefaultIngressClass, DefaultStorageClass
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
@@ -109,6 +110,7 @@ def default_plugins(
             RuntimeClass(objects),
             CertificateApproval(authorizer),
             CertificateSigning(authorizer),
+            ClusterTrustBundleAttest(authorizer),
             CertificateSubjectRestriction(),
             DefaultIngressClass(objects),
             DenyServiceExternalIPs(),

@@ -1,6 +1,7 @@
 """TaintNodesByCondition and NodeRestriction: the initial taint of nodes, and limits for what nodes may write."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
@@ -13,6 +14,7 @@ from kajitori.apiserver.admission.certificates import common_name_of
 from kajitori.apiserver.admission.machine_addresses import unseen_address
 from kajitori.apiserver.admission.mirror_pods import is_mirror
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, rejection, subject
+from kajitori.apiserver.admission.pod_certificates import check_node_request
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
@@ -24,6 +26,7 @@ _VOLUMES: Kind = ("", "persistentvolumes")
 _PERSISTENT_CLAIMS: Kind = ("", "persistentvolumeclaims")
 _ENDPOINT_SLICES: Kind = ("discovery.k8s.io", "endpointslices")
 _SIGNING_REQUESTS: Kind = ("certificates.k8s.io", "certificatesigningrequests")
+_POD_CERTIFICATES: Kind = ("certificates.k8s.io", "podcertificaterequests")
 _KUBELET_SIGNERS = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")
 _OUT = "node.kubernetes.io/out-of-service"
 """The only taint with this prefix that people set."""
@@ -81,12 +84,12 @@ class NodeRestriction(Plugin):
 
     kinds = frozenset(
         (PODS, _NODES, _LEASES, _CSI_NODES, _VOLUMES, _PERSISTENT_CLAIMS, _SLICES, _SIGNING_REQUESTS, _ENDPOINT_SLICES)
-    )
+    ) | {_POD_CERTIFICATES}
 
     def __init__(self, objects: Objects, node_ranges: Sequence[str] = ()) -> None:
         self._objects = objects
         self._node_ranges = node_ranges
-        self._checks = {
+        self._checks: dict[Kind, Callable[[AdmissionRequest, str], None]] = {
             PODS: self._pod,
             _NODES: self._node,
             _LEASES: self._lease,
@@ -95,6 +98,7 @@ class NodeRestriction(Plugin):
             _PERSISTENT_CLAIMS: self._claim,
             _SLICES: self._slice,
             _SIGNING_REQUESTS: self._signing_request,
+            _POD_CERTIFICATES: partial(check_node_request, objects),
             _ENDPOINT_SLICES: self._endpoint_slice,
         }
 

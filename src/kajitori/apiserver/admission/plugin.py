@@ -27,7 +27,6 @@ _UPSTREAM_NAMES = {
 """Upstream's names of plugins whose classes have other names here."""
 
 _DORMANT = (
-    "ClusterTrustBundleAttest",
     "JobValidation",
     "NodeDeclaredFeatureValidator",
 )

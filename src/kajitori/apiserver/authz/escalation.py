@@ -39,7 +39,7 @@ class RoleHooks(_EscalationHooks):
         await self._check(obj, context)
 
     async def before_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        if not _only_lets_go(new, old):
+        if not only_for_collection(new, old):
             await self._check(new, context, old)
 
     async def _check(self, role: Object, context: WriteContext, old: Object | None = None) -> None:
@@ -61,7 +61,7 @@ class BindingHooks(_EscalationHooks):
         await self._check(obj, context.user)
 
     async def before_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        if not _only_lets_go(new, old):
+        if not only_for_collection(new, old):
             await self._check(new, context.user)
 
     async def _check(self, binding: Object, user: User) -> None:
@@ -80,7 +80,7 @@ class BindingHooks(_EscalationHooks):
 _OF_GARBAGE = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
 
 
-def _only_lets_go(new: Object, old: Object) -> bool:
+def only_for_collection(new: Object, old: Object) -> bool:
     """Whether an update only changes fields that garbage collection needs. Even a label counts as another change,
     because it can add a ClusterRole to an aggregated one."""
     return _compared(new) == _compared(old)

@@ -11,6 +11,7 @@ from kajitori.api.selectors import parse_field_selector
 from kajitori.apiserver.authz.node_graph import NodeGraph
 from kajitori.apiserver.authz.rules import Rule
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
+from kajitori.upstream import features
 
 _PREFIX = "system:node:"
 _GROUP = "system:nodes"
@@ -57,6 +58,7 @@ class NodeAuthorizer:
             ("storage.k8s.io", "volumeattachments"): self._get,
             ("coordination.k8s.io", "leases"): self._lease,
             ("storage.k8s.io", "csinodes"): self._csi_node,
+            ("certificates.k8s.io", "podcertificaterequests"): self._pod_certificate,
         }
 
     def authorize(self, attributes: Attributes) -> _Response:
@@ -161,6 +163,21 @@ class NodeAuthorizer:
         if _required(asked, "spec.nodeName") == node:
             return _ALLOW
         return _no("can only list/watch/deletecollection resourceslices with nodeName field selector")
+
+    def _pod_certificate(self, node: str, asked: Attributes) -> _Response:
+        if not features.enabled("PodCertificateRequest"):
+            return _no("")
+        if asked.subresource:
+            return _no("nodes may not access the status subresource of PodCertificateRequests")
+        if asked.verb == "create":
+            return _ALLOW
+        if asked.verb == "get":
+            return self._related(node, asked)
+        if asked.verb not in ("list", "watch"):
+            return _no(f"nodes may not {asked.verb} podcertificaterequests")
+        if _required(asked, "spec.nodeName") == node:
+            return _ALLOW
+        return _no("can only list/watch podcertificaterequests with nodeName field selector")
 
     def _lease(self, node: str, asked: Attributes) -> _Response:
         if asked.verb not in ("get", "create", "update", "patch", "delete"):

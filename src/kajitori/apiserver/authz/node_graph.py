@@ -2,7 +2,7 @@
 
 Pods refer to secrets, config maps, claims, service accounts and resource claims; a claim refers to its volume, a volume
 to its secrets. A new or deleted local-path volume refers to the node that must create or remove its directory.
-Attachments and resource slices name their node.
+Attachments, resource slices and requests for pod certificates name their node.
 """
 
 import sys
@@ -11,11 +11,13 @@ from collections.abc import Iterator
 from functools import lru_cache, partial
 
 from kajitori.api.kinds import core
+from kajitori.api.kinds.certificates import POD_CERTIFICATE_REQUEST
 from kajitori.api.kinds.dynamic_resources import RESOURCE_SLICE
 from kajitori.api.kinds.storage import VOLUME_ATTACHMENT
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.pod_references import Target, targets_of_pod
+from kajitori.api.served import is_served
 from kajitori.apiserver.requests.interfaces import Objects
 
 
@@ -35,7 +37,8 @@ class NodeGraph:
             objects.subscribe(core.PERSISTENT_VOLUME, self._volume_changed),
             *(
                 objects.subscribe(kind, partial(self._placed, kind.plural))
-                for kind in (VOLUME_ATTACHMENT, RESOURCE_SLICE)
+                for kind in (VOLUME_ATTACHMENT, RESOURCE_SLICE, POD_CERTIFICATE_REQUEST)
+                if is_served(kind)
             ),
         ]
 
@@ -90,7 +93,7 @@ class NodeGraph:
             del self._named[node]
 
     def _placed(self, plural: str, event: str, obj: Object) -> None:
-        target, node = (plural, "", name_of(obj)), obj["spec"].get("nodeName", "")
+        target, node = (plural, namespace_of(obj), name_of(obj)), obj["spec"].get("nodeName", "")
         if event == "DELETED" or not node:
             self._node_of.pop(target, None)
         else:

@@ -14,6 +14,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.aggregation import aggregate
 from kajitori.apiserver.authz.rules import Rule, rules_of, uncovered
 from kajitori.apiserver.bootstrap import joining
+from kajitori.apiserver.bootstrap.gated_roles import add_gated_roles
 from kajitori.upstream.tables import read_table
 
 _GROUP = "rbac.authorization.k8s.io"
@@ -144,6 +145,7 @@ def policy(*, pod_groups: bool = False) -> Iterator[tuple[Resource, Object]]:
     for name, rules in _OWN_ROLES.items():
         table["clusterRoles"][name] = {"rules": list(rules)}
         table["clusterRoleBindings"][name] = {"role": name, "subjects": [f"User {name}"]}
+    add_gated_roles(table)
     for name, (subject, rules) in _WHY_ROLES.items():
         table["clusterRoles"][name] = {"rules": list(rules)}
         table["clusterRoleBindings"][name] = {"role": name, "subjects": [subject]}
@@ -217,6 +219,7 @@ def _as_good(rules: Iterable[str]) -> Iterator[str]:
 def node_rules() -> tuple[Rule, ...]:
     """The rules of system:node, which the node authorizer grants in addition to its own decisions."""
     table = read_table("roles")
+    add_gated_roles(table)
     return tuple(Rule.of(_rule(text)) for text in table["clusterRoles"]["system:node"]["rules"])
 
 

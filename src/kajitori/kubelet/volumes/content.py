@@ -17,6 +17,8 @@ from kajitori.kubelet.volumes.payload import (
     keyed_files,
     secret_data,
 )
+from kajitori.kubelet.volumes.pod_certificates import PodCertificates
+from kajitori.kubelet.volumes.trust_bundles import TrustBundles
 
 TOKEN_LIFETIME_DEFAULT_S = 3600
 ROTATE_AT = 0.8
@@ -44,7 +46,15 @@ def rotation_due_s(token: Token) -> float:
 
 
 class Contents:
-    def __init__(self, source: ObjectSource, clock: Clock) -> None:
+    def __init__(
+        self,
+        source: ObjectSource,
+        clock: Clock,
+        bundles: TrustBundles | None = None,
+        certificates: PodCertificates | None = None,
+    ) -> None:
+        """A caller that needs only tokens leaves out `bundles` and `certificates`."""
+        self._bundles, self._certificates = bundles, certificates
         self._source = source
         self._clock = clock
         self._tokens: dict[tuple[str, str, int], Token] = {}
@@ -52,6 +62,9 @@ class Contents:
     def forget(self, pod_uid: str) -> None:
         for key in [key for key in self._tokens if key[0] == pod_uid]:
             del self._tokens[key]
+        for holder in (self._bundles, self._certificates):
+            if holder is not None:
+                holder.forget(pod_uid)
 
     def next_rotation_s(self, pod_uid: str) -> float | None:
         due = [rotation_due_s(token) for key, token in self._tokens.items() if key[0] == pod_uid]
@@ -66,7 +79,7 @@ class Contents:
                 return await self._keyed(pod, kind, name, source, mode)
         if (source := volume.get("downwardAPI")) is not None:
             return downward_files(source, source.get("defaultMode", MODE_DEFAULT), downward.field, downward.resource)
-        return await self._projected(pod, volume["projected"], downward)
+        return await self._projected(pod, volume, downward)
 
     async def _keyed(self, pod: Object, kind: str, name: str, source: Object, mode: int) -> Payload:
         resource, data_of, complaint = _DATA[kind]
@@ -77,12 +90,21 @@ class Contents:
             raise MissingPart(f'{resource.kind.lower()} "{name}" not found')
         return keyed_files(source, data_of(obj), mode, complaint)
 
-    async def _projected(self, pod: Object, projected: Object, downward: Downward) -> Payload:
+    async def _projected(self, pod: Object, volume: Object, downward: Downward) -> Payload:
+        projected = volume["projected"]
         mode = projected.get("defaultMode", MODE_DEFAULT)
         files: Payload = {}
-        for part in projected.get("sources") or ():
+        for index, part in enumerate(projected.get("sources") or ()):
             if (token := part.get("serviceAccountToken")) is not None:
                 files[token["path"]] = await self._token_file(pod, token, mode)
+            elif (source := part.get("clusterTrustBundle")) is not None:
+                assert self._bundles is not None
+                files[source["path"]] = _private_file(pod, await self._bundles.anchors(uid_of(pod), source), mode)
+            elif (source := part.get("podCertificate")) is not None:
+                assert self._certificates is not None
+                key, chain = self._certificates.issued(pod, volume["name"], index)
+                contents = {"credentialBundlePath": key + chain, "keyPath": key, "certificateChainPath": chain}
+                files |= {source[at]: _private_file(pod, text, mode) for at, text in contents.items() if source.get(at)}
             elif (source := part.get("downwardAPI")) is not None:
                 files |= downward_files(source, mode, downward.field, downward.resource)
             else:
@@ -102,8 +124,12 @@ class Contents:
     async def _token_file(self, pod: Object, source: Object, mode: int) -> File:
         lifetime_s = int(source.get("expirationSeconds") or TOKEN_LIFETIME_DEFAULT_S)
         token = await self.token(pod, source.get("audience") or "", lifetime_s)
-        owner = common_user(pod)
-        return File(token.text.encode(), mode if owner is None and _group(pod) is None else TOKEN_MODE, owner)
+        return _private_file(pod, token.text.encode(), mode)
+
+
+def _private_file(pod: Object, content: bytes, mode: int) -> File:
+    owner = common_user(pod)
+    return File(content, mode if owner is None and _group(pod) is None else TOKEN_MODE, owner)
 
 
 def _group(pod: Object) -> int | None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.kinds.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
+from kajitori.api.kinds.dynamic_resources import DEVICE_CLASS, DEVICE_TAINT_RULE, RESOURCE_CLAIM, RESOURCE_SLICE
 from kajitori.api.meta import Object, ObjectKey, key_of, uid_of
 from kajitori.api.objects.resource_claims import allocation_of, extended_claim_owner
 from kajitori.api.resource import Resource
@@ -17,7 +17,7 @@ _FREED = Event(Change.DEVICES, "ResourceClaimUpdate")
 
 
 class DeviceInventory(Tracker):
-    watches = (DEVICE_CLASS, RESOURCE_SLICE, RESOURCE_CLAIM)
+    watches = (DEVICE_CLASS, RESOURCE_SLICE, RESOURCE_CLAIM, DEVICE_TAINT_RULE)
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
@@ -96,6 +96,11 @@ class DeviceInventory(Tracker):
         if resource is RESOURCE_SLICE:
             self.reachability.slice_changed(old, new)
             return Event(Change.DEVICES, "ResourceSliceUpdate")
+        if resource is DEVICE_TAINT_RULE:
+            if old and new and old["spec"] == new["spec"]:
+                return None
+            self.reachability.taint_rule_changed(old, new)
+            return Event(Change.DEVICES, "DeviceTaintRuleUpdate")
         self.reachability.forget_results()
         self.extended_classes = classes_by_resource(self.cluster.objects(DEVICE_CLASS).values())
         self.cluster.nodes.delegated = frozenset(self.extended_classes)

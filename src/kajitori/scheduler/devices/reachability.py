@@ -5,6 +5,7 @@ from collections.abc import Hashable, Iterable
 from weakref import WeakSet, WeakValueDictionary
 
 from kajitori.api.meta import Object, name_of
+from kajitori.api.objects.device_taints import selects_pool, with_rules
 from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.devices.allocator import Solution
 from kajitori.scheduler.devices.pools import Pool, PoolId, Reach, pool_of, reach_of
@@ -30,6 +31,7 @@ class Reachability:
     def __init__(self, nodes: NodeTable) -> None:
         self._nodes = nodes
         self._slices: defaultdict[PoolId, dict[str, Object]] = defaultdict(dict)
+        self._taint_rules: dict[str, Object] = {}
         self._stale: set[PoolId] = set()
         self._pools: dict[PoolId, Pool] = {}
         self._by_node: defaultdict[str | None, set[Pool]] = defaultdict(set)
@@ -45,6 +47,14 @@ class Reachability:
         if new is not None:
             self._slices[pool_of(new)][name_of(new)] = new
             self._stale.add(pool_of(new))
+
+    def taint_rule_changed(self, old: Object | None, new: Object | None) -> None:
+        if old is not None:
+            self._taint_rules.pop(name_of(old), None)
+        if new is not None:
+            self._taint_rules[name_of(new)] = new
+        for rule in filter(None, (old, new)):
+            self._stale.update(pool for pool in self._slices if selects_pool(rule, *pool))
 
     def node_changed(self, row: int) -> None:
         self._by_row.pop(row, None)
@@ -77,7 +87,7 @@ class Reachability:
                 if not self._by_node[name]:
                     del self._by_node[name]
         if slices := self._slices[pool_id]:
-            new = self._pools[pool_id] = Pool(slices.values())
+            new = self._pools[pool_id] = Pool(with_rules(each, self._taint_rules.values()) for each in slices.values())
             for name in self._invalidate(new):
                 self._by_node[name].add(new)
         else:

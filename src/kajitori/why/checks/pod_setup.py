@@ -24,6 +24,8 @@ _ERRORS = {
     "multi_attach": "Multi-Attach",
     "host_path": "hostPath type check failed",
     "driver": "not found in the list of registered CSI drivers|does not contain driver",
+    "bundle": "ClusterTrustBundle",
+    "certificate": "credential bundle is not issued|PodCertificateRequest",
     "remote": r"mount\.(nfs|cifs)|bad option",
     "runtime": "no runtime for|RuntimeHandler",
     "addresses": "no IP addresses available|failed to (allocate|assign) .{0,20}(IP|address)",
@@ -60,6 +62,15 @@ _ERRORS = {
     ),
     driver=Text(
         "", "{error}", "install the CSI driver, and make sure that its node plugin runs on this node", "volume"
+    ),
+    bundle=Text(
+        "",
+        "{error}",
+        "create the ClusterTrustBundle, or correct the source; a signerName needs a labelSelector",
+        "volume",
+    ),
+    certificate=Text(
+        "", "{error}", "check the signer that the volume names; see `kubectl get podcertificaterequests`", "volume"
     ),
     remote=Text(
         "", "{error}", "check the server, its export and the mount options, and install the mount helper", "volume"
