@@ -6,7 +6,7 @@ import { build } from "esbuild";
 const TARGET = "../src/kajitori/dashboard/static";
 
 const { outputFiles, metafile } = await build({
-  entryPoints: { app: "src/main.tsx" },
+  entryPoints: { app: "src/main.tsx", worker: "src/playground/worker.ts" },
   outdir: TARGET,
   chunkNames: "[name]-[hash]",
   bundle: true,

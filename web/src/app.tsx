@@ -1,5 +1,5 @@
 /** The frame around the pages. */
-import type { ComponentType } from "preact";
+import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import { about, kindOf, namespace, outage } from "./api/cluster";
 import { signedOut } from "./api/http";
@@ -7,7 +7,7 @@ import { useRows } from "./api/rows";
 import { useCall } from "./api/use-call";
 import { chooseLanguage, chooseTheme, language, theme } from "./lib/preferences";
 import { CONTEXT, here, href, navigate, segments } from "./lib/router";
-import { BASE } from "./lib/site";
+import { ICON, IS_PLAYGROUND } from "./lib/site";
 import { t } from "./lib/text";
 import { HistoryPage } from "./pages/history/page";
 import { JourneyPage } from "./pages/journey/page";
@@ -29,7 +29,8 @@ const PAGES: { path: string; icon: IconName; title: [string, string]; view: Comp
   { path: "why", icon: "why", title: ["Why", "原因の調査"], view: WhyPage },
 ];
 
-export function App() {
+/** `tools` are added to the top bar, and `children` above every page. */
+export function App({ tools, children }: { tools?: ComponentChildren; children?: ComponentChildren }) {
   const [first = ""] = segments();
   const View = PAGES.find((page) => page.path === first)?.view ?? OverviewPage;
   const main = useRef<HTMLElement>(null);
@@ -51,7 +52,7 @@ export function App() {
           {t("Skip to content", "本文へ移動")}
         </button>
         <a class="brand" href={href([])}>
-          <img src={`${BASE}static/icon.svg`} alt="" width={28} height={28} />
+          <img src={ICON} alt="" width={28} height={28} />
           Kajitori
         </a>
         <nav aria-label={t("Pages", "ページ")}>
@@ -63,7 +64,8 @@ export function App() {
           ))}
         </nav>
         {isReady && <NamespacePicker />}
-        {!signedOut.value && <Identity />}
+        {!signedOut.value && !IS_PLAYGROUND && <Identity />}
+        {tools}
         <Preferences />
       </header>
       <div class="frame">
@@ -71,6 +73,7 @@ export function App() {
           <main ref={main} tabIndex={-1}>
             {signedOut.value ? <SignedOut /> : <Outage />}
             <Forwards />
+            {children}
             {crash ? <ProblemNote problem={{ code: 500, reason: "", message: String(crash) }} /> : isReady && <View />}
             {!about.value && !outage.value && <Loading />}
           </main>

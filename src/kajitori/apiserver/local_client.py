@@ -94,8 +94,8 @@ class ServerWire:
         return WireResponse(response.status, {"content-type": response.content_type, **responded}, whole)
 
     @asynccontextmanager
-    async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
-        response = await self._respond("GET", target, b"", {})
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+        response = await self._respond("GET", target, b"", {"Accept": accept} if accept else {})
         async with aclosing(_pieces(response)) as pieces:
             yield response.status, pieces
 

@@ -6,6 +6,7 @@ runs in the background. The server's core takes the fields as they are.
 
 import asyncio
 import logging
+import os
 import random
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -13,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
+from kajitori.api.errors import ServiceUnavailable
 from kajitori.api.gateway.definitions import definitions as gateway_definitions
 from kajitori.api.kinds import certificates, core, dynamic_resources, rbac
 from kajitori.api.kinds.pod_groups import POD_GROUP
@@ -69,7 +71,8 @@ from kajitori.apiserver.pods.explanations import Explanations
 from kajitori.apiserver.pods.scheduler_relay import SchedulerRelay
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import AdmissionPlugin, Authorizer, Objects
-from kajitori.apiserver.requests.types import Handler, HandlerKey
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.taint_times import TaintRuleHooks
 from kajitori.apiserver.reviews.access import AccessReviews
 from kajitori.apiserver.reviews.tokens import IdentityReviews
@@ -111,7 +114,8 @@ class Simulation(SimulatedStreams, Measuring, Protocol):
 class SecurityConfig:
     """`advertised_address` is where pods reach this server, never a loopback address."""
 
-    pki: Pki
+    pki: Pki | None
+    """None for a server that only its own process reaches, as in a browser: it signs no tokens or certificates."""
     advertised_address: str
     port: int = 6443
     service_cidrs: tuple[str, ...] = ("10.96.0.0/16",)
@@ -270,18 +274,8 @@ def build(
     claims = ServiceClaims(objects, clock, numbers_of, config.worker_group)
     services = ServiceHooks(objects, config.service_cidrs, rng, claims, config.node_ports)
     ledger = QuotaLedger(objects, registry, clock)
-    own_keys, cas = TokenKeys(config.pki.directory), config.pki.directory / "ca.crt"
-    issuer = TokenIssuer(config.signing_key or own_keys.signing(), config.issuers[0])
-    legacy = LegacyTokens(objects, issuer, cas.read_bytes)
-
-    def take_keys() -> None:
-        own = own_keys.signing()
-        issuer.key, issuer.replaced = config.signing_key or own, own_keys.replaced()
-        keys.use([issuer.key, own, *own_keys.verifying(), *config.verifying_keys])
-        legacy.look_again()
-
-    take_keys()
-    kubelets, endpoints = Kubelets(objects, config.pki.directory), ServiceEndpoints(objects, rng)
+    directory = config.pki.directory if config.pki else Path(os.devnull)
+    kubelets, endpoints = Kubelets(objects, directory), ServiceEndpoints(objects, rng)
     webhooks = WebhookCaller(objects, endpoints, clock)
     fallbacks = snapshot_definitions() if config.has_volumes else ()
     custom = definitions.CustomResourceDefinitions(
@@ -296,11 +290,10 @@ def build(
     plugins = plugins.configured(config.plugins_on, config.plugins_off, more)
     for resource in (NODE_METRICS, POD_METRICS) if config.has_resource_metrics else ():
         registry.add(resource)
-    stem = config.pki.directory / "front-proxy-client"
+    stem = directory / "front-proxy-client"
     shown = config.front_proxy or (stem.with_suffix(".crt"), stem.with_suffix(".key"))
     aggregation = Aggregation(objects, registry, clock, endpoints, shown)
-    lifetimes = TokenLifetimes(config.token_lifetime_max_s, extended=config.extends_tokens)
-    tokens = TokenRequests(objects, issuer, config.audiences, clock, authorizer, lifetimes)
+    signing = _signing(config, config.pki, keys, objects, authorizer, clock) if config.pki else _Signing()
     simulation = config.simulation(objects) if config.simulation else None
     relay = SchedulerRelay(objects, clock)
     handlers = {
@@ -308,21 +301,12 @@ def build(
         **AccessReviews(authorizer, roles, clock, access.incomplete).handlers(),
         **Bindings(objects, clock).handlers(),
         **Evictions(objects, clock).handlers(),
-        **tokens.handlers(),
+        **signing.handlers,
         **PodStreams(objects, kubelets, authorizer, simulation).handlers(),
         **Proxies(objects, kubelets, endpoints).handlers(),
         **ResourceMetrics(objects, simulation or kubelets, clock).handlers(),
         **ComponentStatuses(config.components).handlers(),
     }
-    signer = CertificateSigner(
-        objects,
-        authorizer,
-        partial(signing_pair, config.pki.directory / "ca"),
-        clock,
-        config.signing_s,
-        config.signing_cas,
-        config.pki.serving.certificate,
-    )
     loops: dict[str, Callable[[], Coroutine[Any, Any, None]]] = {
         "cluster role aggregation": Aggregator(objects, clock).run,
         "custom resource definitions": custom.run,
@@ -330,8 +314,7 @@ def build(
         "service claims": claims.run,
         "type checking of policies": PolicyStatus(objects, registry, clock).run,
         "resource quotas": QuotaStatus(objects, ledger, clock).run,
-        "certificate signing": signer.run,
-        "token secrets": legacy.run,
+        **signing.loops,
     }
     if config.has_gateways:
         loops["the Gateway API"] = partial(custom.include, gateway_definitions())
@@ -339,7 +322,7 @@ def build(
     return Security(
         access=access,
         plugins=(plugins,),
-        handlers=SpecialRequests(plugins.by_users, clock, {TOKENS: tokens.settled}).before(handlers),
+        handlers=SpecialRequests(plugins.by_users, clock, signing.settled).before(handlers),
         unlisted=Explanations(objects, authorizer, relay).handlers(),
         path_handlers=IssuerDiscovery(keys, config.issuers[0]).path_handlers(),
         aggregation=aggregation,
@@ -361,8 +344,8 @@ def build(
         anonymous_paths=config.authentication.anonymous.paths,
         auditor=config.auditor,
         families=(*around.metrics.families, *aggregation.families, *services.families()),
-        trust_files=(*access.trust.files, *own_keys.files),
-        _take_keys=take_keys,
+        trust_files=(*access.trust.files, *signing.files),
+        _take_keys=signing.take_keys,
         _begin=lambda: bootstrap(objects, _facts(config, access.trust, has_pod_groups=has_pod_groups)),
         _loops={name: run for name, run in loops.items() if name not in config.others_do},
         _stops=[
@@ -382,6 +365,50 @@ def build(
     )
 
 
+async def _no_tokens(_context: RequestContext) -> Response:
+    raise ServiceUnavailable("this API server has no signing key, so it issues no service account tokens")
+
+
+@dataclass(frozen=True, slots=True)
+class _Signing:
+    """Everything that needs private keys. The defaults are those of a server without any."""
+
+    handlers: Mapping[HandlerKey, Handler] = field(default_factory=lambda: {TOKENS: _no_tokens})
+    settled: Mapping[HandlerKey, Any] = field(default_factory=dict)
+    loops: Mapping[str, Callable[[], Coroutine[Any, Any, None]]] = field(default_factory=dict)
+    files: tuple[Path, ...] = ()
+    take_keys: Callable[[], None] = lambda: None
+
+
+def _signing(
+    config: SecurityConfig, pki: Pki, keys: Keyring, objects: Objects, authorizer: Authorizer, clock: Clock
+) -> _Signing:
+    own_keys, cas = TokenKeys(pki.directory), pki.directory / "ca.crt"
+    issuer = TokenIssuer(config.signing_key or own_keys.signing(), config.issuers[0])
+    legacy = LegacyTokens(objects, issuer, cas.read_bytes)
+
+    def take_keys() -> None:
+        own = own_keys.signing()
+        issuer.key, issuer.replaced = config.signing_key or own, own_keys.replaced()
+        keys.use([issuer.key, own, *own_keys.verifying(), *config.verifying_keys])
+        legacy.look_again()
+
+    take_keys()
+    lifetimes = TokenLifetimes(config.token_lifetime_max_s, extended=config.extends_tokens)
+    tokens = TokenRequests(objects, issuer, config.audiences, clock, authorizer, lifetimes)
+    signer = CertificateSigner(
+        objects,
+        authorizer,
+        partial(signing_pair, pki.directory / "ca"),
+        clock,
+        config.signing_s,
+        config.signing_cas,
+        pki.serving.certificate,
+    )
+    loops = {"certificate signing": signer.run, "token secrets": legacy.run}
+    return _Signing(tokens.handlers(), {TOKENS: tokens.settled}, loops, own_keys.files, take_keys)
+
+
 def _access(
     config: SecurityConfig, keys: Keyring, in_memory: Mapping[str, Authorizer], objects: Objects, clock: Clock
 ) -> Access:
@@ -393,7 +420,8 @@ def _access(
     accounts = ServiceAccountAuthenticator(keys, config.issuers, own, objects, clock)
     tokens.append(accounts)
     tokens.append(OpaqueTokens(BootstrapTokens(objects, clock).authenticate, own))
-    trust = Trust(settings.trust, config.pki.directory / "ca.crt", config.pki.directory / "front-proxy-ca.crt")
+    cas = (config.pki.directory / "ca.crt", config.pki.directory / "front-proxy-ca.crt") if config.pki else (None, None)
+    trust = Trust(settings.trust, *cas)
     return Access(settings, config.authorization, trust, tokens, accounts.remembered, own, in_memory, clock)
 
 
@@ -420,7 +448,7 @@ def _policy_hooks(
 
 def _facts(config: SecurityConfig, trust: Trust, *, has_pod_groups: bool) -> ClusterFacts:
     joining = config.joining
-    if joining is not None:
+    if joining is not None and config.pki:
         joining = replace(joining, ca=(config.pki.directory / "ca.crt").read_bytes())
     return ClusterFacts(
         address=config.advertised_address,

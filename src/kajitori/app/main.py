@@ -284,6 +284,16 @@ class Kajitori:
 
         serve_dashboard(access, port, show_url, browser=browser, read_only=read_only)
 
+    def playground(self, port: int, show_url: Callable[[str], None], *, browser: bool) -> None:
+        from kajitori.app.playground.serving import serve
+
+        serve(port, show_url, browser=browser)
+
+    def export_playground(self, directory: Path) -> int:
+        from kajitori.app.playground.export import export
+
+        return export(directory)
+
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation:
         from kajitori.app.commands.why import why
 

@@ -259,6 +259,12 @@ class Application(Protocol):
     ) -> None:
         """Serves until it is stopped. `show_url` gets each sign-in URL."""
 
+    def playground(self, port: int, show_url: Callable[[str], None], *, browser: bool) -> None:
+        """Serves until it is stopped."""
+
+    def export_playground(self, directory: Path) -> int:
+        """Returns the size of the site in bytes."""
+
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation: ...
 
     def why_scan(self, options: WhyOptions, *, all_namespaces: bool) -> Scan: ...

@@ -26,6 +26,7 @@ SECTIONS = {
         "kubeconfig": "kubeconfig",
         "image": "image",
         "dashboard": "dashboard",
+        "playground": "playground",
     },
     "Troubleshooting": {
         "status": "status",

@@ -10,7 +10,7 @@ from kajitori.kit.http_messages import Failure, Request, Response
 STATIC = Path(__file__).with_name("static")
 PAGES = ("", "journey", "resources", "history", "why")
 """The first path segments of the page's views."""
-_TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml", ".txt": "text/plain"}
+MEDIA_TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml", ".txt": "text/plain"}
 
 
 class Assets:
@@ -18,10 +18,10 @@ class Assets:
         self._page = (STATIC / "index.html").read_bytes()
         self._files = {
             f"/static/{file.name}": Response(
-                file.read_bytes(), f"{_TYPES[file.suffix]}; charset=utf-8", headers=security_headers()
+                file.read_bytes(), f"{MEDIA_TYPES[file.suffix]}; charset=utf-8", headers=security_headers()
             )
             for file in STATIC.iterdir()
-            if file.suffix in _TYPES
+            if file.suffix in MEDIA_TYPES
         }
 
     def respond(self, request: Request) -> Response:

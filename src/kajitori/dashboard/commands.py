@@ -42,3 +42,16 @@ async def _messages(shell: Shell, text: str) -> AsyncGenerator[Object]:
                 yield {"exit": event.code}
             else:
                 yield {"stderr" if event.is_error else "stdout": event.text}
+
+
+async def run_action(cluster: Cluster, params: Params) -> AsyncGenerator[Object]:
+    """Like `kubectl.run`, with the terminal's kubectl, for where no process can start."""
+    shell = Shell(cluster.connection, cluster.clock)
+    rest = ""
+    async with aclosing(shell.run_arguments(["kubectl", *params.texts("arguments")], params.text("stdin"))) as events:
+        async for event in events:
+            *lines, rest = (rest + (rest and "\n") if isinstance(event, Exit) else rest + event.text).split("\n")
+            for line in lines:
+                yield {"line": line}
+            if isinstance(event, Exit):
+                yield {"exit": event.code}

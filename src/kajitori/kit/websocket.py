@@ -1,6 +1,7 @@
 """The server's half of WebSocket (RFC 6455), on wsproto: bytes go in, whole messages come out, no I/O."""
 
 from collections.abc import Iterator, Mapping
+from functools import cache
 
 from wsproto.connection import SERVER, Connection, ConnectionState
 from wsproto.events import BytesMessage, CloseConnection, Ping, TextMessage
@@ -11,8 +12,12 @@ from kajitori.kit.http_parser import encode_head
 MESSAGE_BYTES_MAX = 1 << 20
 """Longer messages are rejected (1009)."""
 NORMAL, PROTOCOL_ERROR, TOO_BIG, INTERNAL_ERROR = 1000, 1002, 1009, 1011
-_SENDER = Connection(SERVER)
-"""Frames the messages of all connections: a whole message without compression leaves no state behind."""
+
+
+@cache
+def _sender() -> Connection:
+    """Frames the messages of all connections: a whole message without compression leaves no state behind."""
+    return Connection(SERVER)
 
 
 class WebSocketError(Exception):
@@ -78,11 +83,11 @@ class WebSocket:
 
     @staticmethod
     def message(payload: bytes) -> bytes:
-        return _SENDER.send(BytesMessage(payload))
+        return _sender().send(BytesMessage(payload))
 
     @staticmethod
     def text(payload: bytes) -> bytes:
-        return _SENDER.send(TextMessage(payload.decode(errors="replace")))
+        return _sender().send(TextMessage(payload.decode(errors="replace")))
 
     @staticmethod
     def close(code: int, reason: str = "") -> bytes:

@@ -1,7 +1,7 @@
 """The store in memory: for tests and simulation, where nothing has to outlive the process."""
 
 import bisect
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
 
 from kajitori.storage.event_log import EventLog
 from kajitori.storage.interface import (
@@ -33,26 +33,23 @@ _Version = tuple[Revision, Record | None]
 class MemoryStorage:
     """Implements `kajitori.storage.interface.Storage`. Every write takes effect at once, in the order of the calls."""
 
-    def __init__(self, history_revisions: int = HISTORY_REVISIONS) -> None:
-        self._keys: list[Key] = []
-        self._versions: dict[Key, list[_Version]] = {}
+    def __init__(
+        self, history_revisions: int = HISTORY_REVISIONS, records: Iterable[Record] = (), revision: Revision = FIRST
+    ) -> None:
+        """It begins with these records, which are the state at `revision`, and without older versions."""
+        self._versions: dict[Key, list[_Version]] = {each.key: [(each.modified, each)] for each in records}
+        self._keys: list[Key] = sorted(self._versions)
         self._history_revisions = history_revisions
-        self._oldest: Revision = FIRST
+        self._oldest: Revision = revision
         self._events: dict[Revision, Event] = {}
         ring = history_revisions + SLACK_REVISIONS + 1
-        self._log = EventLog(FIRST, self._older, events_max=ring, bytes_max=1 << 62)
+        self._log = EventLog(revision, self._older, events_max=ring, bytes_max=1 << 62)
         self._closed = False
 
     def copy(self) -> "MemoryStorage":
         """A store of its own with the present records at the same revisions, and without older versions."""
-        revision = self.known_revision()
-        twin = MemoryStorage(self._history_revisions)
-        twin._versions = {key: [kept[-1]] for key, kept in self._versions.items() if kept[-1][1] is not None}
-        twin._keys = [key for key in self._keys if key in twin._versions]
-        twin._oldest = revision
-        ring = self._history_revisions + SLACK_REVISIONS + 1
-        twin._log = EventLog(revision, twin._older, events_max=ring, bytes_max=1 << 62)
-        return twin
+        present = (record for kept in self._versions.values() if (record := kept[-1][1]) is not None)
+        return MemoryStorage(self._history_revisions, present, self.known_revision())
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
         return self._version(key, self._at(at))

@@ -1,6 +1,7 @@
 /** The facts that every view needs: the user, the kinds, and whether the cluster can be reached. */
 import { signal } from "@preact/signals";
 import { href, param } from "../lib/router";
+import { IS_PLAYGROUND } from "../lib/site";
 import { call, type Problem, problemOf, signedOut } from "./http";
 import { connect } from "./live";
 import type { About, Kind, Ref } from "./types";
@@ -66,6 +67,11 @@ export function oneNamespace(): string {
 
 export function canWrite(): boolean {
   return about.value?.readOnly === false;
+}
+
+/** Whether pods can be reached with a shell or a forwarded port. */
+export function canConnect(): boolean {
+  return canWrite() && !IS_PLAYGROUND;
 }
 
 export function named({ kind, namespace, name }: Ref) {

@@ -3,7 +3,7 @@ import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, syntaxHighlighting } from "@codemirror/language";
 import { EditorState } from "@codemirror/state";
-import { EditorView, keymap, lineNumbers } from "@codemirror/view";
+import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { styleNonce } from "../lib/preferences";
@@ -34,6 +34,7 @@ export default function CodeEditor({ label, text, onChange }: Props) {
       keymap.of([...defaultKeymap, ...historyKeymap]),
       onChange ? history() : [],
       lineNumbers(),
+      highlightSpecialChars(),
       yaml(),
       syntaxHighlighting(COLOURS),
     ];

@@ -84,7 +84,7 @@ export function Search({ label, value, onChange, shortcut }: Field & { shortcut?
 
 /** The shell that a command is pasted into may have another cluster or user selected. */
 export function forThisCluster(words: string[]): string[] {
-  if (!about.value || (words[0] !== "kubectl" && words[1] !== "why")) return words;
+  if (!about.value?.kubeconfig || (words[0] !== "kubectl" && words[1] !== "why")) return words;
   const { kubeconfig, context, as } = about.value;
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   const flags = [`--context=${context}`, ...(as ? [`--as=${as}`] : [])];
@@ -104,10 +104,22 @@ export function CommandLine({ words }: { words: string[] }) {
   );
 }
 
+/** A page from a plain HTTP server on another machine has no `navigator.clipboard`. */
+export async function copyText(text: string): Promise<void> {
+  if (navigator.clipboard) return navigator.clipboard.writeText(text);
+  const fill = (event: ClipboardEvent) => {
+    event.clipboardData?.setData("text/plain", text);
+    event.preventDefault();
+  };
+  addEventListener("copy", fill);
+  document.execCommand("copy");
+  removeEventListener("copy", fill);
+}
+
 /** A line to copy. `children` are shown instead of it. */
 export function ShellLine({ line, children }: { line: string; children?: ComponentChildren }) {
   const [copied, setCopied] = useState("");
-  const copy = () => navigator.clipboard.writeText(line).then(() => setCopied(line));
+  const copy = () => copyText(line).then(() => setCopied(line));
   return (
     <div class="command">
       <code>{children ?? line}</code>

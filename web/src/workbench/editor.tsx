@@ -1,8 +1,10 @@
 /** The editor pane. Every key saves the file. */
 import { useCallback, useState } from "preact/hooks";
 import { canWrite } from "../api/cluster";
+import { IS_PLAYGROUND } from "../lib/site";
 import { isStorageFull } from "../lib/storage";
 import { shellLine, t } from "../lib/text";
+import { ShareButton } from "../playground/sharing";
 import { Code } from "../ui/code";
 import { Dialog, IconButton } from "../ui/controls";
 import { Empty } from "../ui/layout";
@@ -35,6 +37,7 @@ export default function EditorPane() {
         <IconButton icon="plus" label={t("New file", "新しいファイル")} onClick={() => setDialog("new")} />
         {name && (
           <span class="buttons">
+            {IS_PLAYGROUND && <ShareButton name={name} text={files.value.get(name) ?? ""} />}
             <IconButton
               icon="trash"
               label={t("Delete the file", "ファイルを削除")}

@@ -18,17 +18,18 @@ _ALWAYS: Period = (0.0, float("inf"))
 
 
 class Anchors:
-    """The CAs in a PEM bundle. Raises ValueError if there are none."""
+    """The CAs in a PEM bundle. Raises ValueError if it has none. Without a bundle, no CA is trusted."""
 
-    def __init__(self, pem: bytes) -> None:
-        self.pem = pem
-        self._by_der = {found.public_bytes(Encoding.DER): found for found in x509.load_pem_x509_certificates(pem)}
+    def __init__(self, pem: bytes | None) -> None:
+        self.pem = pem or b""
+        certificates = [] if pem is None else x509.load_pem_x509_certificates(pem)
+        self._by_der = {found.public_bytes(Encoding.DER): found for found in certificates}
 
     @staticmethod
-    def read(path: Path) -> "Anchors":
+    def read(path: Path | None) -> "Anchors":
         """Reads a PEM bundle. Raises BadConfiguration."""
         try:
-            return Anchors(read_file(path))
+            return Anchors(read_file(path) if path else None)
         except ValueError as error:
             raise BadConfiguration(f"{path}: contains no PEM certificate ({error}): specify a CA bundle") from error
 

@@ -24,8 +24,8 @@ class TrustSettings:
 class Trust:
     """The CAs in their files, as of the last (re)load."""
 
-    def __init__(self, settings: TrustSettings, own: Path, own_proxies: Path) -> None:
-        """`own` and `own_proxies` are bundles of the cluster's CAs. Raises BadConfiguration."""
+    def __init__(self, settings: TrustSettings, own: Path | None, own_proxies: Path | None) -> None:
+        """`own` and `own_proxies` are bundles of the cluster's CAs, if it has any. Raises BadConfiguration."""
         self.settings = settings
         self._own, self._own_proxies = own, own_proxies
         self.clients, self.proxies = self._read()

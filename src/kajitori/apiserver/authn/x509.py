@@ -16,7 +16,7 @@ from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
 # The attribute with the user's uid (KEP-4633).
-_UID = ObjectIdentifier("1.3.6.1.4.1.57683.2")
+_UID = "1.3.6.1.4.1.57683.2"
 CREDENTIAL_ID = "authentication.kubernetes.io/credential-id"
 REMEMBERED_MAX = 1024
 
@@ -83,7 +83,7 @@ def _read(der: bytes) -> User:
     return User(
         name=_names_client(certificate),
         groups=(*_texts(certificate.subject, NameOID.ORGANIZATION_NAME), "system:authenticated"),
-        uid=next(iter(_texts(certificate.subject, _UID)), ""),
+        uid=next(iter(_texts(certificate.subject, ObjectIdentifier(_UID))), ""),
         extra={CREDENTIAL_ID: (f"X509SHA256={hashlib.sha256(der).hexdigest()}",)},
     )
 

@@ -13,3 +13,5 @@ class JournalConfig:
     path: Path | None = None
     size_bytes: int = IN_MEMORY_BYTES_MAX
     age_s: float = 7 * 24 * 3600.0
+    store: str = ""
+    """The type of the datastore, if that does not follow from `path`."""

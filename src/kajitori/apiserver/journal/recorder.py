@@ -79,6 +79,8 @@ class Journal:
     @property
     def store(self) -> str:
         """The type of the datastore."""
+        if self._config.store:
+            return self._config.store
         return "etcd" if self._storage.known_revision() is None else "sqlite" if self._config.path else "memory"
 
     def now_s(self) -> float:

@@ -60,11 +60,11 @@ def serve_dashboard(
         kubectl=kubectl_path(),
         read_only=read_only,
     )
-    with _listen(port) as listener:
+    with listen(port) as listener:
         event_loop.run(_serve(contexts, settings, listener, show_url, browser and has_desktop()))
 
 
-def _listen(port: int) -> socket.socket:
+def listen(port: int) -> socket.socket:
     try:
         return socket.create_server((_ADDRESS, port))
     except OSError as error:

@@ -1,4 +1,4 @@
-"""Everything that differs between Linux, macOS and Windows. No other module asks which system it runs on.
+"""Everything that differs between Linux, macOS, Windows and a browser. No other module asks which system it runs on.
 
 Each module is one topic with the same functions on every system, and a command imports only the topics that it uses.
 A system that is neither Linux nor Windows gets the POSIX implementation, which is written for macOS.
@@ -6,6 +6,7 @@ A system that is neither Linux nor Windows gets the POSIX implementation, which 
 - `support`: what this system can run, and what to use for the rest.
 - `locks`, `files`, `sockets`, `users`, `resources`, `console`: small differences of the standard library.
 - `event_loop`, `signals`: the event loop, and requests from other processes.
+- `hosted_loop`: the event loop of a browser, which also stands in for its missing threads and sockets.
 - `processes`, `children`, `foreground`, `workers`: other processes, supervised ones, a user's command, a function in a
   process of its own.
 - `libc`, `kernel32`: the calls that Python lacks.

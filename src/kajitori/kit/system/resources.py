@@ -17,10 +17,10 @@ def cores() -> int:
         return os.cpu_count() or 1
 
 
-if sys.platform == "win32":
+if sys.platform == "win32" or sys.platform == "emscripten":
 
     def set_open_files_limit(wanted: int) -> None:
-        """Windows does not limit sockets."""
+        """Windows does not limit sockets, and a browser has none."""
 
     def open_files_limit() -> float:
         return UNLIMITED

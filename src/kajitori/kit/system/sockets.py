@@ -14,7 +14,7 @@ Socket = Any
 
 HAS_UNIX_SOCKETS = sys.platform != "win32"
 
-if sys.platform == "linux" or sys.platform == "win32":
+if sys.platform == "linux" or sys.platform == "win32" or sys.platform == "emscripten":
     _IDLE = socket.TCP_KEEPIDLE
 else:
     _IDLE = socket.TCP_KEEPALIVE

@@ -1,6 +1,6 @@
 /** One object, with a tab for each way to look at it. */
 import type { ComponentChildren } from "preact";
-import { canWrite, kindOf, named, objectUrl, resourceOf } from "../../api/cluster";
+import { canConnect, canWrite, kindOf, named, objectUrl, resourceOf } from "../../api/cluster";
 import { fieldIs, useRows } from "../../api/rows";
 import type { Container, Detail, Ref } from "../../api/types";
 import { useCall } from "../../api/use-call";
@@ -53,7 +53,7 @@ export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
     [
       "terminal",
       t("Terminal", "ターミナル"),
-      isPod && canWrite(),
+      isPod && canConnect(),
       withDetail((found) => <Terminal target={target} containers={containersOf(found)} />),
     ],
     ["history", t("History", "変更履歴"), true, () => <ChangeList query={{ namespace, resource, name }} />],
@@ -79,7 +79,7 @@ export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
   return (
     <>
       <PageHeader title={name} lead={lead}>
-        {canWrite() && detail && FORWARDED.includes(resource) && <Forward target={target} object={detail.object} />}
+        {canConnect() && detail && FORWARDED.includes(resource) && <Forward target={target} object={detail.object} />}
         {canWrite() && <Actions target={target} object={detail?.object} />}
       </PageHeader>
       <Tabs

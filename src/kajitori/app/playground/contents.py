@@ -1,0 +1,77 @@
+"""Selects the Python files that a tab loads, as maps from a path below `site-packages` to its content."""
+
+import io
+import re
+import tarfile
+import zipfile
+from collections.abc import Iterator
+from importlib import metadata
+from pathlib import Path
+
+import kajitori
+from kajitori.app.playground import substitutes
+
+Files = dict[str, bytes]
+
+ABSENT = ("bcrypt", "cryptography", "httptools", "jwt", "passlib", "wsproto")
+"""Libraries that shipped modules import, but call only for keys, passwords and connections."""
+COPIED = {"PyYAML": "yaml", "tzdata": "tzdata"}
+"""Dependencies that work without compiled code, and their packages."""
+
+_OWN_SHIPPED = re.compile(
+    r"(__init__\.py|aliases|api|apiserver|client|configuration|controllers|course|dashboard(?!/static)|history|kit"
+    r"|network|scheduler|serving|shell|sim|storage(?!/etcd_api)|traffic|upstream|why"
+    r"|app/(test_cluster/)?__init__\.py|app/test_cluster/kubelets\.py|app/playground/(__init__|cluster|store|worker)\.py)(/|$)"
+)
+_UNUSED = re.compile(
+    r"\.(pyi|pxd|h|c|a|pc|bat|ini|typed|proto|lua)$|\.dist-info/|/(tests?|__pycache__)/|_tests\."
+    r"|^numpy/(_pyinstaller|doc|f2py|fft|polynomial|random|testing|conftest)\b|lapack_lite"
+    r"|^apsw/(?!__init__\.)"
+    r"|^(_pyrepl|__phello__|multiprocessing|pydoc|_pydecimal|_pydatetime|_pyio|unittest|wsgiref|xmlrpc|doctest|pdb)\b"
+)
+_ABSENT_IMPORT = re.compile(rb"^\s*(?:from|import) ((?:%b)\b[\w.]*)" % "|".join(ABSENT).encode(), re.MULTILINE)
+
+
+def own_files() -> Files:
+    """Kajitori without the packages that need a machine, and the substitutes for its libraries."""
+    package, folder = Path(kajitori.__file__).parent, Path(substitutes.__file__).parent
+    files = used({f"kajitori/{name}": path.read_bytes() for name, path in _below(package) if _OWN_SHIPPED.match(name)})
+    sources = b"\n".join(content for name, content in files.items() if name.endswith(".py"))
+    for module in {each.decode() for each in _ABSENT_IMPORT.findall(sources)}:
+        parts = module.split(".")
+        for length in range(1, len(parts) + 1):
+            files["/".join((*parts[:length], "__init__.py"))] = (folder / "absent.py").read_bytes()
+    return files | {name: (folder / name).read_bytes() for name in ("orjson.py", "re2.py")}
+
+
+def copied_files() -> Files:
+    """From this installation, so that the playground has the same versions."""
+    return used(
+        {
+            f"{package}/{name}": path.read_bytes()
+            for library, package in COPIED.items()
+            for name, path in _below(Path(str(metadata.distribution(library).locate_file(package))))
+            if path.suffix not in (".so", ".pyd")
+        }
+    )
+
+
+def used(files: Files) -> Files:
+    return {name: content for name, content in files.items() if not _UNUSED.search(name)}
+
+
+def unzipped(archive: bytes) -> Files:
+    with zipfile.ZipFile(io.BytesIO(archive)) as opened:
+        return {each.filename: opened.read(each) for each in opened.infolist() if not each.is_dir()}
+
+
+def of_npm_package(archive: bytes) -> Files:
+    with tarfile.open(fileobj=io.BytesIO(archive)) as opened:
+        found = ((each.name, opened.extractfile(each)) for each in opened)
+        return {name.removeprefix("package/"): file.read() for name, file in found if file}
+
+
+def _below(folder: Path) -> Iterator[tuple[str, Path]]:
+    for path in sorted(folder.rglob("*")):
+        if path.is_file() and "__pycache__" not in path.parts:
+            yield path.relative_to(folder).as_posix(), path

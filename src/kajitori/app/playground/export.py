@@ -1,0 +1,140 @@
+"""Writes the playground as a static site.
+
+    index.html        the page for all views, which the URL's fragment selects
+    runtime-HASH/     Pyodide and the libraries; they stay in a browser's cache when Kajitori changes
+    static-HASH/      the dashboard and Kajitori
+    licenses.txt
+
+A plain file server compresses nothing and knows few media types, so the large files are gzip named `.bin`.
+"""
+
+import gzip
+import hashlib
+import html
+import io
+import re
+import shutil
+import tarfile
+import zipfile
+from importlib import metadata
+from pathlib import Path
+
+import orjson
+
+from kajitori.app.playground import contents
+from kajitori.app.playground.bytecode import compiled
+from kajitori.app.playground.contents import Files, of_npm_package, unzipped, used
+from kajitori.app.playground.downloads import APSW, NUMPY, PYODIDE, PYTHON, RE2JS, fetched
+from kajitori.cli.interface import CommandError
+from kajitori.dashboard.assets import STATIC
+from kajitori.kit.files import replace_file
+
+POLICY = (
+    "default-src 'none'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "script-src 'self' 'wasm-unsafe-eval'",
+    "worker-src 'self' blob:",
+    "style-src 'self' 'unsafe-inline'",
+    "img-src 'self'",
+    "connect-src 'self'",
+    "require-trusted-types-for 'script'",
+    "trusted-types worker",
+)
+"""The worker starts from a blob, so that this applies to it too. A static page has no nonce for the editor's styles."""
+_FOLDER = re.compile(r"(runtime|static)-[0-9a-f]{12}")
+_LICENCE = re.compile(r"(^|/)[^/]*(LICEN[CS]E|NOTICE)[^/]*$")
+
+
+def export(directory: Path) -> int:
+    """Returns the size of the site. Raises CommandError."""
+    try:
+        _check_destination(directory)
+        files = site()
+        # A visitor gets the old page or the new one: it is written last, and the old one's files go after that.
+        for name, content in files.items():
+            (directory / name).parent.mkdir(parents=True, exist_ok=True)
+            replace_file(directory / name, content, 0o644)
+        current = {name.partition("/")[0] for name in files}
+        for each in directory.iterdir():
+            if _FOLDER.fullmatch(each.name) and each.name not in current:
+                shutil.rmtree(each)
+    except OSError as error:
+        raise CommandError(f"cannot export the playground to {directory}: {error}") from error
+    return sum(map(len, files.values()))
+
+
+def _check_destination(directory: Path) -> None:
+    names = [each.name for each in directory.iterdir() if each.name[0] != "."] if directory.exists() else []
+    if names and not any(map(_FOLDER.fullmatch, names)):
+        raise CommandError(f"{directory} has other files, such as {min(names)}: choose a new or empty directory")
+
+
+def site() -> Files:
+    """All files by their paths, with `index.html` last. Raises CommandError and OSError."""
+    pyodide, re2js = of_npm_package(fetched(PYODIDE)), of_npm_package(fetched(RE2JS))
+    wheels = unzipped(fetched(NUMPY)) | unzipped(fetched(APSW))
+    stdlib = compiled(used(unzipped(pyodide["python_stdlib.zip"])), "Python", pyodide)
+    libraries = compiled(used(wheels) | contents.copied_files(), "the libraries", pyodide)
+    own = compiled(contents.own_files(), "Kajitori", pyodide)
+    runtime = {
+        "pyodide.js": pyodide["pyodide.mjs"],
+        "pyodide.asm.js": pyodide["pyodide.asm.mjs"],
+        "re2js.js": re2js["build/index.js"],
+        "wasm.bin": _gzip(pyodide["pyodide.asm.wasm"]),
+        "stdlib.bin": _gzip(_zip(stdlib)),
+        "libraries.bin": _gzip(_tar(libraries)),
+    }
+    static = {path.name: path.read_bytes() for path in sorted(STATIC.iterdir()) if path.name != "index.html"}
+    static["kajitori.bin"] = _gzip(_tar(own))
+    licences = {f"re2js/{name}": content for name, content in re2js.items()} | wheels | own
+    licences["dashboard/LICENSES"] = static.pop("licenses.txt")
+    runtime_folder, static_folder = f"runtime-{_digest(runtime)}", f"static-{_digest(static)}"
+    files = {f"{runtime_folder}/{name}": content for name, content in runtime.items()}
+    files |= {f"{static_folder}/{name}": content for name, content in static.items()}
+    manifest = {
+        "runtime": runtime_folder,
+        "static": static_folder,
+        "bytes": sum(len(content) for name, content in files.items() if name.endswith(".bin")),
+        "lock": {"info": orjson.loads(pyodide["pyodide-lock.json"])["info"], "packages": {}},
+    }
+    page = _template("index.html").format(
+        manifest=html.escape(orjson.dumps(manifest).decode()), policy="; ".join(POLICY), static=static_folder
+    )
+    return files | {"licenses.txt": _licences(licences), "index.html": page.encode()}
+
+
+def _template(name: str) -> str:
+    return Path(__file__).with_name(name).read_text("utf-8")
+
+
+def _licences(files: Files) -> bytes:
+    installed = (path for library in contents.COPIED for path in metadata.files(library) or ())
+    files = files | {path.as_posix(): path.read_binary() for path in installed if _LICENCE.search(path.as_posix())}
+    texts = [f"{name}\n\n".encode() + text.strip() for name, text in sorted(files.items()) if _LICENCE.search(name)]
+    notice = _template("notice.txt").format(pyodide=PYODIDE.version, python=PYTHON).encode()
+    return (b"\n\n" + b"-" * 80 + b"\n").join((notice, *texts)) + b"\n"
+
+
+def _digest(files: Files) -> str:
+    return hashlib.sha256(b"".join(name.encode() + content for name, content in files.items())).hexdigest()[:12]
+
+
+def _gzip(content: bytes) -> bytes:
+    return gzip.compress(content, 6, mtime=0)
+
+
+def _zip(files: Files) -> bytes:
+    """Not compressed file by file: one gzip stream is smaller, and the browser unpacks it faster than Python."""
+    with zipfile.ZipFile(buffer := io.BytesIO(), "w") as archive:
+        for name, content in sorted(files.items()):
+            archive.writestr(zipfile.ZipInfo(name), content)
+    return buffer.getvalue()
+
+
+def _tar(files: Files) -> bytes:
+    with tarfile.open(fileobj=(buffer := io.BytesIO()), mode="w", format=tarfile.USTAR_FORMAT) as archive:
+        for name, content in sorted(files.items()):
+            (entry := tarfile.TarInfo(name)).size = len(content)
+            archive.addfile(entry, io.BytesIO(content))
+    return buffer.getvalue()

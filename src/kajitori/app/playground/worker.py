@@ -1,0 +1,133 @@
+"""The Python side of the Web Worker; `web/src/playground/worker.ts` is the other. They exchange JSON texts.
+
+The page sends `{"id", "op": "call" | "stream", "name", "params"}`, `{"id", "op": "abort"}` and
+`{"op": "live", "text"}`. It gets `{"ready"}`, `{"failed"}`, `{"live"}`, and for a request any `{"id", "item"}`, then
+`{"id", "result"}` or `{"id", "problem"}`.
+"""
+
+import asyncio
+import gc
+import logging
+import traceback
+from collections.abc import AsyncGenerator, AsyncIterator
+from contextlib import aclosing
+from pathlib import Path
+
+import orjson
+
+from kajitori.api.errors import NotFound, TooManyRequests
+from kajitori.api.meta import Object
+from kajitori.apiserver.extension import ADMIN
+from kajitori.apiserver.local_client import ServerWire
+from kajitori.app.playground.cluster import Playground, running
+from kajitori.app.playground.store import SavedStorage
+from kajitori.dashboard import commands
+from kajitori.dashboard.backend import Backend, problem_from
+from kajitori.dashboard.cluster import USER_AGENT, Cluster, problem_of
+from kajitori.dashboard.components import identity
+from kajitori.dashboard.params import Params
+from kajitori.dashboard.session import Session
+from kajitori.kit.clock import SystemClock
+from kajitori.kit.interpreter import YOUNG_MAX
+from kajitori.kit.system.hosted_loop import HostedLoop
+
+CONTEXT = "playground"
+REQUESTS_MAX = 256
+
+log = logging.getLogger(__name__)
+
+
+class Worker:
+    """`saved` is what `SavedStorage` takes, as JSON. `journal` is a file, which the host restores and saves."""
+
+    def __init__(self, saved: str, journal: str) -> None:
+        gc.freeze()
+        gc.set_threshold(YOUNG_MAX)
+        self._storage, self._journal = SavedStorage(orjson.loads(saved)), Path(journal)
+        self._playground: Playground | None = None
+        self._journal_position: int | None = None
+        self._inbox: asyncio.Queue[Object] = asyncio.Queue()
+        """Every turn empties it."""
+        self._outbox: list[Object] = []
+        self._requests: dict[int, asyncio.Task[None]] = {}
+        self._loop = HostedLoop()
+        self._main = self._loop.create_task(self._run())
+
+    def receive(self, message: str) -> None:
+        """The host calls `turn` afterwards."""
+        self._inbox.put_nowait(orjson.loads(message))
+
+    def turn(self) -> str:
+        """Runs for a moment. Returns `delay` (the seconds until the next turn, or None), the `changes` of the store,
+        whether the `journal` has changed, and the `messages`, which the host sends once it has saved both."""
+        delay_s = self._loop.turn()
+        journal = self._playground and self._playground.server.journal
+        before, self._journal_position = self._journal_position, journal.file.position if journal else None
+        messages, self._outbox = self._outbox, []
+        turn = {"delay": delay_s, "changes": self._storage.take_changes(), "journal": before != self._journal_position}
+        return orjson.dumps(turn | {"messages": messages}).decode()
+
+    async def _run(self) -> None:
+        clock = SystemClock()
+        try:
+            async with running(self._storage, self._journal, clock) as self._playground:
+                self._cluster = Cluster(ServerWire(self._playground.server, ADMIN, USER_AGENT), clock)
+                self._backend = Backend(self._cluster)
+                self._outbox.append({"ready": True})
+                with self._backend.tab():
+                    session = Session(self._cluster, self._send_live).run(self._live_messages())
+                    await asyncio.gather(session, *self._playground.components)
+        except Exception as error:
+            log.exception("the cluster has failed")
+            self._outbox.append({"failed": "".join(traceback.format_exception_only(error))})
+
+    async def _send_live(self, update: bytes) -> None:
+        self._outbox.append({"live": update.decode()})
+
+    async def _live_messages(self) -> AsyncIterator[str]:
+        """Takes all messages, and yields those for the feeds."""
+        while True:
+            message = await self._inbox.get()
+            if message["op"] == "live":
+                yield message["text"]
+            elif message["op"] != "abort":
+                self._start(message)
+            elif request := self._requests.get(message["id"]):
+                request.cancel()
+
+    def _start(self, message: Object) -> None:
+        if len(self._requests) >= REQUESTS_MAX:
+            busy = TooManyRequests(f"the playground serves at most {REQUESTS_MAX} requests at once: try again")
+            self._outbox.append({"id": message["id"], "problem": problem_of(busy)})
+            return
+        request = self._requests[message["id"]] = asyncio.create_task(self._respond(message))
+        request.add_done_callback(lambda _: self._requests.pop(message["id"]))
+
+    async def _respond(self, message: Object) -> None:
+        response: Object = {"result": None}
+        try:
+            name, params = message["name"], Params(message["params"])
+            if message["op"] == "call":
+                response = {"result": await self._call(name, params)}
+            else:
+                async with aclosing(self._stream(name, params)) as items:
+                    async for item in items:
+                        self._outbox.append({"id": message["id"], "item": item})
+        except Exception as error:  # the page waits for a response
+            response = {"problem": problem_from(error)}
+        self._outbox.append({"id": message["id"], **response})
+
+    async def _call(self, name: str, params: Params) -> object:
+        if name == "contexts":
+            return {"names": [CONTEXT], "first": CONTEXT}
+        if name == "about":
+            place = {"context": CONTEXT, "kubeconfig": "", "as": "", "server": "", "namespace": "default"}
+            return place | await identity(self._cluster) | {"readOnly": False}
+        return await self._backend.call(name, params)
+
+    def _stream(self, name: str, params: Params) -> AsyncGenerator[Object]:
+        if name == "shell":
+            return commands.run(self._cluster, params, read_only=False)
+        if name == "kubectl":
+            return commands.run_action(self._cluster, params)
+        raise NotFound(f"there is no command {name!r}")

@@ -1,0 +1,41 @@
+"""`kajitori playground`."""
+
+from pathlib import Path
+
+import click
+
+from kajitori.cli.help import Command
+from kajitori.cli.interface import Application
+
+PORT = 8436
+"""A browser keeps the cluster for one address, so the default port does not change."""
+_EXAMPLES = (
+    "kajitori playground                # open the playground in a browser",
+    "kajitori playground --export site  # write it as a static site for any file server",
+)
+
+
+@click.command(cls=Command, examples=_EXAMPLES)
+@click.option(
+    "--export",
+    "directory",
+    type=click.Path(file_okay=False, path_type=Path),
+    metavar="DIRECTORY",
+    help="Write the site to a directory that is new, empty or an earlier export, instead of serving it.",
+)
+@click.option("--port", type=click.IntRange(0, 65535), metavar="PORT", help=f"Port on 127.0.0.1. [default: {PORT}]")
+@click.option("--no-browser", is_flag=True, help="Only print the URL.")
+@click.pass_obj
+def playground(application: Application, *, directory: Path | None, port: int | None, no_browser: bool) -> None:
+    """Run a cluster and its lessons in a browser tab.
+
+    The API server, the controllers, the scheduler and three simulated nodes run inside the tab, so a learner needs only
+    the link. Building the site needs Node.js; the first build also downloads Pyodide with npm and two wheels with pip.
+    """
+    if directory is None:
+        application.playground(PORT if port is None else port, click.echo, browser=not no_browser)
+    elif port is not None or no_browser:
+        raise click.UsageError("--export serves nothing, so it takes neither --port nor --no-browser")
+    else:
+        size_bytes = application.export_playground(directory)
+        click.echo(f"Wrote the playground to {directory} ({size_bytes / 1e6:.1f} MB). Publish it with any file server.")

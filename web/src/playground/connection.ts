@@ -1,0 +1,108 @@
+/** Starts the worker, and carries the page's requests to it. */
+import { signal } from "@preact/signals";
+import { type LiveHandlers, Rejected, type Transport } from "../api/transport";
+import { BASE } from "../lib/site";
+import { forgetStored } from "../lib/storage";
+import { Database } from "./database";
+import type { FromWorker, Manifest, ToWorker } from "./messages";
+
+declare const trustedTypes:
+  | { createPolicy(name: string, rules: object): { createScriptURL(url: string): string } }
+  | undefined;
+
+const DATABASE = `kajitori:${BASE}`;
+
+/** The sum of the worker's messages about itself. */
+export const state = signal<FromWorker>({ stage: "download", share: 0 });
+
+const receivers = new Map<number, (message: FromWorker) => void>();
+let worker: Worker | undefined;
+let live: LiveHandlers | undefined;
+let lastId = 0;
+
+const send = (message: ToWorker) => worker?.postMessage(message);
+
+function receive(message: FromWorker): void {
+  if (message.id) receivers.get(message.id)?.(message);
+  else if (message.live) live?.onMessage(message.live);
+  else state.value = { ...state.value, ...message };
+}
+
+export function startWorker(): void {
+  const manifest: Manifest = JSON.parse(document.documentElement.dataset.playground ?? "");
+  for (const folder of ["runtime", "static"] as const) manifest[folder] = new URL(manifest[folder], location.href).href;
+  // A worker from a blob inherits the page's Content-Security-Policy; one from a file would need the server's headers.
+  const source = `import ${JSON.stringify(`${manifest.static}/worker.js`)};`;
+  let url = URL.createObjectURL(new Blob([source], { type: "text/javascript" }));
+  if (typeof trustedTypes !== "undefined") {
+    url = trustedTypes.createPolicy("worker", { createScriptURL: (own: string) => own }).createScriptURL(url);
+  }
+  worker = new Worker(url, { type: "module" });
+  worker.onmessage = ({ data }: MessageEvent<FromWorker[]>) => data.forEach(receive);
+  worker.onerror = (event) => receive({ failed: event.message ?? `${manifest.static}/worker.js did not load` });
+  send({ op: "start", manifest, database: DATABASE });
+}
+
+/** Deletes the cluster, the files and the progress of the lessons, and loads the page again. */
+export async function reset(): Promise<void> {
+  worker?.terminate();
+  forgetStored();
+  try {
+    await (await Database.open(DATABASE)).clear();
+    new BroadcastChannel(DATABASE).postMessage("taken");
+  } finally {
+    history.replaceState(null, "", location.pathname + location.search);
+    location.reload();
+  }
+}
+
+export const transport: Transport = {
+  call: (name, params) =>
+    new Promise((resolve, reject) => {
+      const id = ++lastId;
+      receivers.set(id, ({ result, problem }) => {
+        receivers.delete(id);
+        if (problem) reject(new Rejected(problem));
+        else resolve(result);
+      });
+      send({ op: "call", id, name, params });
+    }),
+
+  async *stream(name, params, abort) {
+    const id = ++lastId;
+    let arrived: FromWorker[] = [];
+    let wake = () => {};
+    receivers.set(id, (message) => {
+      arrived.push(message);
+      wake();
+    });
+    abort.addEventListener("abort", () => wake());
+    send({ op: "stream", id, name, params });
+    try {
+      while (true) {
+        abort.throwIfAborted();
+        const messages = arrived;
+        arrived = [];
+        if (messages.length === 0) {
+          await new Promise<void>((resolve) => {
+            wake = resolve;
+          });
+        }
+        for (const { item, problem } of messages) {
+          if (problem) throw new Rejected(problem);
+          if (item === undefined) return;
+          yield item;
+        }
+      }
+    } finally {
+      receivers.delete(id);
+      send({ op: "abort", id });
+    }
+  },
+
+  live(handlers) {
+    live = handlers;
+    queueMicrotask(handlers.onOpen);
+    return (text) => send({ op: "live", text });
+  },
+};

@@ -1,0 +1,122 @@
+/** The playground's page: progress while the cluster starts, then the dashboard. */
+import { effect } from "@preact/signals";
+import { render } from "preact";
+import { followCluster } from "../api/cluster";
+import { setTransport } from "../api/http";
+import { App } from "../app";
+import { ICON } from "../lib/site";
+import { t } from "../lib/text";
+import { startWorker, state, transport } from "./connection";
+import { ResetButton } from "./reset";
+import { SharedManifest } from "./sharing";
+
+/** The share of the bar at which a stage begins. The download has the share before the second. */
+const BEGINS = { download: 0, python: 0.7, cluster: 0.8 };
+
+export function start(): void {
+  setTransport(transport);
+  startWorker();
+  document.body.replaceChildren();
+  render(<Playground />, document.body);
+  const stop = effect(() => {
+    if (!state.value.ready) return;
+    stop();
+    queueMicrotask(followCluster);
+  });
+}
+
+function Playground() {
+  const { ready, failed, displaced, unsaved } = state.value;
+  if (ready && !failed && !displaced) {
+    return (
+      <App tools={<ResetButton />}>
+        {unsaved && (
+          <p class="outage" role="alert">
+            <strong>{t("The browser does not save the cluster.", "ブラウザーがクラスターを保存できません。")}</strong>
+            {t("A reload loses the changes from now on.", "再読み込みすると、これ以降の変更は失われます。")}
+            <small lang="en">{unsaved}</small>
+          </p>
+        )}
+        <SharedManifest />
+      </App>
+    );
+  }
+  return (
+    <main>
+      <div class="card narrow starting">
+        <h1>
+          <img src={ICON} alt="" width={36} height={36} />
+          {t("Kajitori playground", "Kajitoriプレイグラウンド")}
+        </h1>
+        {failed ? <Failed reason={failed} /> : displaced ? <Displaced /> : <Progress />}
+        <a href="licenses.txt">
+          <small>{t("Licences", "ライセンス")}</small>
+        </a>
+      </div>
+    </main>
+  );
+}
+
+function Progress() {
+  const { stage = "download", share = 0 } = state.value;
+  const label = {
+    download: t("Downloading…", "ダウンロードしています…"),
+    python: t("Starting Python…", "Pythonを起動しています…"),
+    cluster: t("Starting the control plane and the nodes…", "コントロールプレーンとノードを起動しています…"),
+  }[stage];
+  return (
+    <>
+      <p>
+        {t(
+          "A Kubernetes cluster is starting in this tab. It runs on your computer, and sends nothing to any server.",
+          "このタブの中でKubernetesクラスターを起動しています。クラスターはお使いのコンピューター上で動作し、サーバーには何も送信しません。",
+        )}
+      </p>
+      <progress aria-label={label} value={BEGINS[stage] || share * BEGINS.python} />
+      <p class="muted" role="status">
+        {label}
+      </p>
+    </>
+  );
+}
+
+function Displaced() {
+  return (
+    <>
+      <p role="alert">
+        {t(
+          "The cluster has moved to another tab. It runs in one tab at a time, and nothing is lost.",
+          "クラスターは別のタブに移動しました。同時に実行できるタブは1つだけです。データは失われていません。",
+        )}
+      </p>
+      <div class="buttons">
+        <button type="button" class="primary" onClick={() => location.reload()}>
+          {t("Continue here", "このタブで続ける")}
+        </button>
+      </div>
+    </>
+  );
+}
+
+function Failed({ reason }: { reason: string }) {
+  return (
+    <>
+      <p class="problem" role="alert">
+        <strong>{t("The cluster is not running.", "クラスターが動作していません。")}</strong>
+        <span lang="en">{reason.slice(-1000)}</span>
+      </p>
+      <p>
+        {t(
+          "Check the network and reload. If that does not help, reset the playground or update the browser.",
+          "ネットワークを確認して、再読み込みしてください。解決しない場合は、リセットするかブラウザーを更新してください。",
+        )}
+      </p>
+      <div class="buttons">
+        <button type="button" class="primary" onClick={() => location.reload()}>
+          {t("Reload", "再読み込み")}
+        </button>
+        <ResetButton />
+      </div>
+    </>
+  );
+}
