@@ -79,6 +79,9 @@ def watched(page):
     """Fails on a script error, a violated Content-Security-Policy, an alert, or a request to another origin."""
     faults, origin = [], page.evaluate("location.origin")
 
+    def is_own(url):
+        return url.removeprefix("blob:").startswith(f"{origin}/")
+
     def on_console(message):
         if message.type == "error" and "Failed to load resource" not in message.text:
             faults.append(message.text)
@@ -91,7 +94,7 @@ def watched(page):
         "console": on_console,
         "dialog": on_dialog,
         "pageerror": lambda error: faults.append(error.stack),
-        "request": lambda request: request.url.startswith(f"{origin}/") or faults.append(request.url),
+        "request": lambda request: is_own(request.url) or faults.append(request.url),
     }
     for event, listener in listeners.items():
         page.on(event, listener)

@@ -42,6 +42,7 @@ BENCHMARKS = {
     "queues": Benchmark("queues:main", "the laboratory's queue policies on 100,000 jobs of a batch system"),
     "test-clusters": Benchmark("controlplane.test_clusters:main", "start-up time and memory of test clusters"),
     "dashboard": Benchmark("dashboard:main", "the dashboard in Chromium, with 10,000 pods"),
+    "playground": Benchmark("playground:main", "download, start-up and commands of the playground in Chromium"),
     "why": Benchmark("why:main", "a scan of 10,000 pods by kajitori why"),
     "copy": Benchmark("controlplane.copying:main", "kajitori test --from, for 10,000 pods in a cluster or a dump"),
     "links": Benchmark("overview:main", "throughput and latency between pods on different machines"),

@@ -73,9 +73,12 @@ function Progress() {
         )}
       </p>
       <progress aria-label={label} value={BEGINS[stage] || share * BEGINS.python} />
-      <p class="muted" role="status">
-        {label}
-      </p>
+      <div class="card-header">
+        <p class="muted" role="status">
+          {label}
+        </p>
+        <ResetButton />
+      </div>
     </>
   );
 }

@@ -3,11 +3,16 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
-from kajitori.storage.interface import FIRST, Change, Key, Record, Revision
+from kajitori.apiserver.store.documents import prefix_of
+from kajitori.storage.interface import FIRST, Change, Key, Put, Record, Revision, TooLarge
 from kajitori.storage.memory import MemoryStorage
 
 HISTORY_REVISIONS = 2000
+PODS_MAX, BYTES_MAX = 1000, 32 << 20
+"""Beyond these, no object can be created, so that a mistyped `--replicas` does not leave a tab unusable."""
+_PODS = prefix_of(POD)
 _BYTES = "latin-1"
 """Turns any value into text and back."""
 
@@ -20,10 +25,21 @@ class SavedStorage(MemoryStorage):
         records = (Record(key, value.encode(_BYTES), *revisions) for key, (value, *revisions) in rows.items())
         super().__init__(HISTORY_REVISIONS, records, saved.get("revision", FIRST))
         self._changed: set[Key] = set()
+        self._pods = sum(key.startswith(_PODS) for key in rows)
+        self._bytes = sum(len(value) for value, *_ in rows.values())
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
+        old, new = await self.read(change.key), change if isinstance(change, Put) else None
+        added_pods = (bool(new) - bool(old)) * change.key.startswith(_PODS)
+        added_bytes = (len(new.value) if new else 0) - (len(old.value) if old else 0)
+        if new and not old and (self._pods + added_pods > PODS_MAX or self._bytes + added_bytes > BYTES_MAX):
+            raise TooLarge(
+                f"the playground holds at most {PODS_MAX} pods and {BYTES_MAX >> 20} MiB of objects: "
+                "scale down, delete some, or press Reset"
+            )
         revision = await super().commit(change, expect)
         self._changed.add(change.key)
+        self._pods, self._bytes = self._pods + added_pods, self._bytes + added_bytes
         return revision
 
     def take_changes(self) -> Object | None:

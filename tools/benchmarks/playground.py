@@ -1,0 +1,93 @@
+"""The exported playground in Chromium, from a plain file server: download, start-up, and commands with 100 pods."""
+
+import argparse
+import statistics
+from collections.abc import Iterator
+
+from playwright.sync_api import Page
+
+from tools.harness.dashboard import Terminal, chromium
+from tools.harness.measured_cluster import Measurement
+from tools.harness.playground import Site, exported_site, new_tab, until_ready
+
+COMMANDS = (
+    "kubectl get pods",
+    "kubectl get pods -o wide -l app=web",
+    "kubectl get all",
+    "kubectl describe deployment web",
+    "kubectl describe node simulated-1",
+    "kubectl top pods",
+    "kubectl explain deployment.spec",
+    "kubectl apply -f web.yaml",
+    "kubectl label deployment web --overwrite round={round}",
+    "kubectl rollout status deployment/web",
+    "kajitori why deployment/web",
+    "kubectl get pods -o yaml > /dev/null",
+)
+_NOTE_READY = """new MutationObserver((_, observer) => {
+    if (!document.querySelector(".prompt")) return;
+    window.readyMs = performance.now();
+    observer.disconnect();
+}).observe(document, { childList: true, subtree: true });"""
+_RUN = """(text) => new Promise((resolve) => {
+    const input = document.querySelector(".prompt textarea"), began = performance.now();
+    const observer = new MutationObserver(() => {
+        if (document.querySelector(".prompt.busy")) return;
+        observer.disconnect();
+        const errors = document.querySelectorAll(".typed:not(:has(~ .typed)) ~ .stderr");
+        const failure = [...errors].map((each) => each.textContent).join("");
+        requestAnimationFrame(() => setTimeout(() => resolve([performance.now() - began, failure])));
+    });
+    observer.observe(input.parentElement, { attributeFilter: ["class"] });
+    input.value = text;
+    input.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter" }));
+})"""
+"""The milliseconds from Enter to the painted frame with the next prompt, and the command's errors."""
+
+
+def _ready_s(page: Page, site: Site) -> float:
+    page.goto(site.url)
+    until_ready(page)
+    return float(page.evaluate("readyMs")) / 1000
+
+
+def _command_ms(page: Page, text: str) -> float:
+    page.wait_for_timeout(200)
+    time_ms, failure = page.evaluate(_RUN, text)
+    assert not failure, f"{text}: {failure}"
+    return float(time_ms)
+
+
+def _commands(page: Page, pods: int, rounds: int) -> Iterator[Measurement]:
+    create = f"kubectl create deployment web --image=nginx --replicas={pods} --dry-run=client -o yaml > web.yaml"
+    _command_ms(page, create)
+    rollout_ms = _command_ms(page, "kubectl apply -f web.yaml && kubectl rollout status deployment/web")
+    print(f"{pods} pods were available after {rollout_ms / 1000:.1f} s")
+    assert Terminal(page).run("kubectl get pods | grep -c Running") == f"{pods}\n"
+    page.wait_for_timeout(2000)
+    for command in COMMANDS:
+        first_ms, *later_ms = (_command_ms(page, command.format(round=each)) for each in range(1 + rounds))
+        name = f"{command.partition(' --')[0].partition(' >')[0]} (first {first_ms:.0f})"
+        yield Measurement(name, statistics.median(later_ms), "ms", 200)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--pods", type=int, default=100)
+    parser.add_argument("--rounds", type=int, default=5, help="first visits, and later runs of each command")
+    options = parser.parse_args()
+    if options.pods < 1 or options.rounds < 1:
+        parser.error("--pods and --rounds must be positive")
+    with exported_site() as site, chromium() as browser:
+        first_visits_s = []
+        for visit in range(1, options.rounds + 1):
+            with new_tab(browser) as page:
+                page.add_init_script(_NOTE_READY)
+                first_visits_s.append(_ready_s(page, site))
+                if visit < options.rounds:
+                    continue
+                print(Measurement("download, as sent", sum(site.sent.values()) / 1e6, "MB", 15).row())
+                print(Measurement("first visit until ready, median", statistics.median(first_visits_s), "s", 10).row())
+                for each in _commands(page, options.pods, options.rounds):
+                    print(each.row(), flush=True)
+                print(Measurement(f"reload with {options.pods} pods", _ready_s(page, site), "s", 10).row())
