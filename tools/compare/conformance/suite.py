@@ -24,6 +24,8 @@ from tools.harness import ordinary_user
 from tools.harness.cluster import ROOT
 from tools.harness.machines import laboratory
 
+_LABEL = "Conformance"
+
 
 @dataclass(frozen=True, slots=True)
 class Account:
@@ -58,7 +60,7 @@ def _account(*, rootless: bool) -> Iterator[Account]:
 def _run_suite(account: Account, arguments: argparse.Namespace) -> int:
     suite = (
         *(arguments.e2e_test.with_name("ginkgo"), f"--procs={arguments.procs}", "--timeout=24h", "--silence-skips"),
-        *("--label-filter=Conformance", f"--focus={arguments.focus or '.'}"),
+        *(f"--label-filter={arguments.labels}", f"--focus={arguments.focus or '.'}"),
         *(f"--output-dir={account.home}", "--json-report=report.json"),
         *(arguments.e2e_test, "--", f"--kubeconfig={account.home / 'data/kubeconfig'}"),
     )
@@ -92,7 +94,8 @@ def _parse() -> argparse.Namespace:
     parser.add_argument("e2e_test", metavar="E2E_TEST", type=path)
     parser.add_argument("--rootless", action="store_true", help="test a rootless cluster (the default without root)")
     parser.add_argument("--images", type=path, metavar="DIRECTORY", help="load these archives instead of pulling")
-    parser.add_argument("--focus", metavar="REGEX", help="run only the conformance tests whose names match")
+    parser.add_argument("--focus", metavar="REGEX", help="run only the tests whose names match")
+    parser.add_argument("--labels", metavar="FILTER", default=_LABEL, help=f"Ginkgo's label filter (default {_LABEL})")
     parser.add_argument("--procs", type=int, default=8, help="tests in parallel (default 8)")
     parser.add_argument("--report", type=path, metavar="FILE", help="keep Ginkgo's JSON report in this file")
     words = sys.argv[1:]
@@ -117,9 +120,9 @@ def main() -> None:
             sys.exit(f"conformance: the suite did not run: {error}")
     if arguments.report:
         arguments.report.write_bytes(report)
-    found = outcomes([json.loads(report)])
+    found = outcomes([json.loads(report)], every=arguments.labels != _LABEL)
     print(table(found))
-    if found and NOT_RUN not in found.values() and not arguments.up:
+    if found and NOT_RUN not in found.values() and not arguments.up and arguments.labels == _LABEL:
         write_block("rootless suite" if rootless else "suite", f"{table(found)}\n\n{setup}")
     sys.exit(code)
 
