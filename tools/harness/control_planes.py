@@ -23,6 +23,8 @@ STARTED_MAX_S = 300.0
 _UNLIMITED = {"kube-api-qps": 10_000, "kube-api-burst": 10_000, "leader-elect": "false", "secure-port": 0}
 _LOOPS = ("deployment", "replicaset", "job", "gc", "namespace")
 _NEED_CONTROLLERS = "ServiceAccount,TaintNodesByCondition"
+_WRITE_STATUSES = ("resourcequota-controller", "validatingadmissionpolicy-status-controller")
+"""Controllers that run in Kajitori's API server, but in upstream's kube-controller-manager."""
 _WORKERS = 20
 """Enough to saturate two cores; upstream's default is 5."""
 
@@ -51,6 +53,7 @@ def own_server(*more_options: str) -> Iterator[ControlPlane]:
         "--nodes=0",
         f"--port={free_port()}",
         "--disable=scheduler,controllers",
+        f"--controllers=*,{','.join(f'-{name}' for name in _WRITE_STATUSES)}",
         f"--disable-admission-plugins={_NEED_CONTROLLERS}",
         *more_options,
     )

@@ -114,7 +114,7 @@ def config_key_errors(text: str) -> list[str]:
     """A key of a ConfigMap or Secret, which becomes the name of a file."""
     errors = ["must be no more than 253 characters"] if len(text) > 253 else []
     if not _CONFIG_KEY.fullmatch(text):
-        return [*errors, _CONFIG_KEY_RULE]
+        errors.append(_CONFIG_KEY_RULE)
     if text in (".", ".."):
         errors.append(f"must not be '{text}'")
     elif text.startswith(".."):

@@ -167,9 +167,10 @@ def test_subresources_have_entries_of_their_own() -> None:
     update(DEPLOYMENT, new, created, "m", T2, subresource="status")
     entry = new["metadata"]["managedFields"][1]
     assert entry["subresource"] == "status" and list(entry)[-1] == "subresource"
+    times = {"f:lastTransitionTime": {}, "f:lastUpdateTime": {}}  # upstream writes them as null
     assert entry["fieldsV1"] == {
         "f:status": {
-            "f:conditions": {".": {}, 'k:{"type":"Available"}': {".": {}, "f:status": {}, "f:type": {}}},
+            "f:conditions": {".": {}, 'k:{"type":"Available"}': {".": {}, **times, "f:status": {}, "f:type": {}}},
             "f:replicas": {},
         }
     }

@@ -103,7 +103,7 @@ def test_a_nodes_amounts():
 
 def test_a_nodes_config_source_is_dropped():
     node = {"metadata": {}, "spec": {"configSource": {}}}
-    core.NODE.default(node)
+    core.NODE.prepare_create(node)
     assert node["spec"] == {}
 
 

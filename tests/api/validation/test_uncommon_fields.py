@@ -227,6 +227,7 @@ def test_a_device_claim(devices, expected):
             [
                 'allowedTopologies[0].matchLabelExpressions[0].values[1]: Duplicate value: "a"',
                 'allowedTopologies[1].matchLabelExpressions: Duplicate value: ""',
+                'allowedTopologies[1].matchLabelExpressions: Duplicate value: ""',
             ],
         ),
         (

@@ -7,9 +7,9 @@ import pytest
 
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.api.registry import Registry
+from kajitori.api.values.json_path import compile_path
 from kajitori.apiserver.customresources.definition_status import status_of
 from kajitori.apiserver.customresources.definitions import CRD, CustomResourceDefinitions
-from kajitori.apiserver.customresources.json_path import compile_path
 from kajitori.apiserver.customresources.kinds import kinds_of
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.kit.clock import VirtualClock

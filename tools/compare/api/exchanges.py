@@ -3,13 +3,14 @@
 import http.client
 import json
 import re
+import time
 from collections.abc import Iterable, Iterator
 from contextlib import closing
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from tools.compare.api.requests import Request
+from tools.compare.api.requests import SETUP, Request
 from tools.harness.connection import Target
 
 LEVELS = ("status", "reason", "causes", "everything")
@@ -35,7 +36,11 @@ Exchange = tuple[Request, Response]
 
 def send(target: Target, requests: Iterable[Request]) -> Iterator[Exchange]:
     with closing(http.client.HTTPSConnection(target.host, target.port, context=target.tls, timeout=120)) as connection:
+        is_set_up = False
         for request in requests:
+            if request.subject != SETUP and not is_set_up:
+                is_set_up = True
+                time.sleep(1.0)  # managedFields are sorted by their times, in whole seconds
             headers = {"Authorization": f"Bearer {target.access.token}", "Content-Type": request.content_type}
             # Compact, as Go writes it: upstream compares embedded JSON by its bytes.
             body = json.dumps(request.body, separators=(",", ":"))

@@ -25,6 +25,7 @@ _PREFIX = {"!": "!_", "-": "-_"}
 _EXPRESSION = (
     "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}"
 )
+_OPERAND_STARTS = frozenset(name.strip("'") for name in _EXPRESSION[1:-1].split(", "))
 _CONSTANTS = {"true": True, "false": False, "null": None}
 _INT64 = 2**63
 
@@ -118,6 +119,7 @@ class _Parser:
         """Parses operators that bind at least as tightly as `least`; 0 includes the conditional."""
         self._depth += 1
         self._deeper()
+        self._skip_extraneous()
         left = self._unary()
         chain = 0
         while True:
@@ -140,6 +142,17 @@ class _Parser:
             left = Call(at, "_?_:_", None, [left, chosen, self._expression(0)])
         self._depth -= 1
         return left
+
+    def _skip_extraneous(self) -> None:
+        """Upstream's parser goes on after a single token that stands before an operand."""
+        token = self._peek()
+        if (
+            token.kind not in _OPERAND_STARTS
+            and token.kind != END
+            and self._tokens[self._next + 1].kind in _OPERAND_STARTS
+        ):
+            self._note(token.at, f"Syntax error: extraneous input '{token.text}' expecting {_EXPRESSION}")
+            self._next += 1
 
     def _logical(self, first: Node, mark: str, precedence: int) -> Node:
         terms, places = [first], []
@@ -225,6 +238,8 @@ class _Parser:
     def _primary(self) -> Node:
         token = self._take()
         match token.kind:
+            case "." if self._peek().kind != "IDENTIFIER":
+                self._fail(self._peek().at, self._unselectable(token, self._peek(), optional=False))
             case "IDENTIFIER":
                 return self._named(token, "")
             case ".":

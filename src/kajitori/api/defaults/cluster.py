@@ -3,6 +3,7 @@
 import base64
 
 from kajitori.api.defaults.filling import each, fill, fill_zero, null_if_empty, part, round_amounts
+from kajitori.api.defaults.status import keep_status
 from kajitori.api.meta import Object
 
 NAMESPACE_NAME_LABEL = "kubernetes.io/metadata.name"
@@ -59,9 +60,25 @@ def _settle_pod_blocks(spec: Object) -> None:
         spec["podCIDR"] = several[0]
 
 
+def prepare_service_account(account: Object, _old: Object | None = None) -> None:
+    """A reference to a Secret keeps only its name."""
+    if secrets := account.get("secrets"):
+        account["secrets"] = [{"name": secret["name"]} if secret.get("name") else {} for secret in secrets]
+
+
+def prepare_node(node: Object) -> None:
+    """Dynamic kubelet configuration was removed."""
+    part(node, "spec").pop("configSource", None)
+    part(node, "status").pop("config", None)
+
+
+def prepare_node_update(new: Object, old: Object) -> None:
+    part(new, "spec").pop("configSource", None)
+    keep_status(new, old)
+
+
 def default_node(node: Object) -> None:
     spec = part(node, "spec")
-    spec.pop("configSource", None)  # dynamic kubelet configuration was removed
     _settle_pod_blocks(spec)
     status = part(node, "status")
     fill_zero(part(status, "daemonEndpoints", "kubeletEndpoint"), Port=0)

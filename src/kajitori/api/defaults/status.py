@@ -5,6 +5,7 @@ from collections.abc import Callable
 from copy import deepcopy
 
 from kajitori.api.meta import Object
+from kajitori.api.objects.resource_claims import allocated_devices, allocation_of, device_identity
 
 
 def begin_with(status: Object) -> Callable[[Object], None]:
@@ -66,6 +67,7 @@ def keep_quality_of_service(new: Object, old: Object, now: str) -> None:
     for field in ("qosClass", "observedGeneration"):
         if not status.get(field) and before.get(field):
             status[field] = before[field]
+    _settle_pod_ips(status)
     seen: dict[str, list[int]] = {}
     for condition in before.get("conditions") or ():
         seen.setdefault(condition.get("type") or "", []).append(condition.get("observedGeneration") or 0)
@@ -79,6 +81,15 @@ def keep_quality_of_service(new: Object, old: Object, now: str) -> None:
             condition["observedGeneration"] = generation
 
 
+def _settle_pod_ips(status: Object) -> None:
+    """`podIP` is the first of `podIPs`, and wins if the two disagree."""
+    address, addresses = status.get("podIP"), status.get("podIPs")
+    if address and (not addresses or addresses[0].get("ip") != address):
+        status["podIPs"] = [{"ip": address}]
+    elif addresses and addresses[0].get("ip"):
+        status["podIP"] = addresses[0]["ip"]
+
+
 def stamp_phase(new: Object, old: Object, now: str) -> None:
     """Sets the time at which the phase of a persistent volume changed."""
     status, before = new.setdefault("status", {}), old.get("status") or {}
@@ -88,3 +99,19 @@ def stamp_phase(new: Object, old: Object, now: str) -> None:
             status["lastPhaseTransitionTime"] = known
     elif not given or given == known:
         status["lastPhaseTransitionTime"] = now
+
+
+def drop_deallocated_devices(new: Object, old: Object, now: str) -> None:
+    """Removes what drivers have reported about the devices that a ResourceClaim releases."""
+    if reported := (new.get("status") or {}).get("devices"):
+        after, before = (set(map(device_identity, allocated_devices(allocation_of(each)))) for each in (new, old))
+        released = before - after
+        new["status"]["devices"] = [each for each in reported if device_identity(each) not in released]
+        if not new["status"]["devices"]:
+            del new["status"]["devices"]
+
+
+def drop_node_config(new: Object, old: Object, now: str) -> None:
+    """Dynamic kubelet configuration was removed."""
+    if "config" not in (old.get("status") or {}):
+        (new.get("status") or {}).pop("config", None)

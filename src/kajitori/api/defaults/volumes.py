@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from kajitori.api.defaults.filling import each, fill, fill_zero, null_if_empty, part, round_amounts
+from kajitori.api.defaults.status import keep_status
 from kajitori.api.meta import Object
 from kajitori.api.values.images import default_pull_policy
 
@@ -68,9 +69,18 @@ def default_volume_of_cluster(volume: Object) -> None:
     fill_zero(part(volume, "status"), phase="Pending")
 
 
+_DATA_FIELDS = ("dataSource", "dataSourceRef")
 _KNOWN_DATA = {("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot")}
 """Kinds that `dataSource` has always allowed. Others are dropped from it without an error; `dataSourceRef` can hold
 them (KEP-1495)."""
+
+
+def prepare_claim_update(new: Object, old: Object) -> None:
+    keep_status(new, old)
+    if "dataSource" not in old["spec"] and "dataSourceRef" not in old["spec"]:
+        _settle_data_source(new["spec"])
+    elif len(given := [field for field in _DATA_FIELDS if field in new["spec"]]) == 1:
+        new["spec"] |= {field: dict(new["spec"][given[0]]) for field in _DATA_FIELDS if field in old["spec"]}
 
 
 def _settle_data_source(spec: Object) -> None:

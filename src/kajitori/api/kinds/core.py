@@ -9,7 +9,7 @@ from kajitori.api.columns import workloads as workloads_columns
 from kajitori.api.columns.cells import WITHOUT_OWN_COLUMNS
 from kajitori.api.defaults import cluster, networks, pods, volumes, workloads
 from kajitori.api.defaults.parts import merge_ephemeral_containers, merge_finalize, merge_resize
-from kajitori.api.defaults.status import begin_with, keep_quality_of_service, keep_status, stamp_phase
+from kajitori.api.defaults.status import begin_with, drop_node_config, keep_quality_of_service, keep_status, stamp_phase
 from kajitori.api.metadata import path_segment_errors
 from kajitori.api.objects.pods import deletion_grace_s
 from kajitori.api.resource import Resource, ScalePaths
@@ -146,7 +146,7 @@ NODE = Resource(
     short_names=("no",),
     subresources=(
         Subresource(name="proxy", verbs=("create", "delete", "get", "patch", "update"), kind="NodeProxyOptions"),
-        status(),
+        status(prepare=drop_node_config),
     ),
     definition="io.k8s.api.core.v1.Node",
     columns=cluster_columns.NODE,
@@ -154,7 +154,8 @@ NODE = Resource(
     default=cluster.default_node,
     validate=configuration_validation.validate_node,
     validate_update=configuration_validation.validate_node_update,
-    prepare_update=keep_status,
+    prepare_create=cluster.prepare_node,
+    prepare_update=cluster.prepare_node_update,
     warnings=networks_warnings.node_warnings,
     writes=Writes(status_at_creation=True, checks_as_new=1, upstream_key="minions"),
 )
@@ -165,14 +166,14 @@ PERSISTENT_VOLUME_CLAIM = Resource(
     kind="PersistentVolumeClaim",
     plural="persistentvolumeclaims",
     short_names=("pvc",),
-    subresources=(status(),),
+    subresources=(status(volume_updates.validate_claim_status),),
     definition="io.k8s.api.core.v1.PersistentVolumeClaim",
     columns=volumes_columns.CLAIM,
     default=volumes.default_claim,
     validate=volumes_validation.validate_claim,
     validate_update=volume_updates.validate_claim_update,
     prepare_create=volumes.prepare_claim,
-    prepare_update=keep_status,
+    prepare_update=volumes.prepare_claim_update,
     warnings=volumes_warnings.claim_warnings,
     writes=Writes(checks_as_new=1),
     deletes=Deletes(shows_object=True),
@@ -329,6 +330,8 @@ SERVICE_ACCOUNT = Resource(
     ),
     definition="io.k8s.api.core.v1.ServiceAccount",
     columns=cluster_columns.NAME_AND_AGE,
+    prepare_create=cluster.prepare_service_account,
+    prepare_update=cluster.prepare_service_account,
     warnings=extensions_warnings.service_account_warnings,
     writes=Writes(checks_as_new=1),
     deletes=Deletes(shows_object=True),

@@ -16,6 +16,7 @@ ENDPOINT_SLICE = Resource(
     columns=networks_columns.ENDPOINT_SLICE,
     default=networks.default_endpoint_slice,
     validate=services_validation.validate_endpoint_slice,
+    revalidate=services_validation.revalidate_endpoint_slice,
     validate_update=services_validation.validate_endpoint_slice_update,
     counts_generation=True,
     warnings=networks_warnings.endpoint_slice_warnings,

@@ -4,11 +4,11 @@ from kajitori.api import selectable
 from kajitori.api.columns import cluster as cluster_columns
 from kajitori.api.columns import gated as gated_columns
 from kajitori.api.defaults import cluster
-from kajitori.api.defaults.status import begin_with, keep_status
+from kajitori.api.defaults.status import begin_with, drop_deallocated_devices, keep_status
 from kajitori.api.resource import Resource
 from kajitori.api.subresource import METADATA, status
+from kajitori.api.validation import claim_statuses, immutability, names, resource_slices
 from kajitori.api.validation import dynamic_resources as devices_validation
-from kajitori.api.validation import immutability, names, resource_slices, statuses
 from kajitori.api.warnings import extensions as extensions_warnings
 from kajitori.api.write_rules import Deletes, Writes
 
@@ -31,7 +31,7 @@ RESOURCE_CLAIM = Resource(
     version="v1",
     kind="ResourceClaim",
     plural="resourceclaims",
-    subresources=(status(statuses.validate_resource_claim_status, keeps=METADATA),),
+    subresources=(status(claim_statuses.validate_claim_status, keeps=METADATA, prepare=drop_deallocated_devices),),
     definition="io.k8s.api.resource.v1.ResourceClaim",
     columns=cluster_columns.RESOURCE_CLAIM,
     default=cluster.default_resource_claim,
@@ -68,11 +68,10 @@ RESOURCE_SLICE = Resource(
     selectable_fields=selectable.RESOURCE_SLICE,
     selector_refusal="field label not supported for resource.k8s.io/v1, Kind=ResourceSlice: {}",
     validate=resource_slices.validate_resource_slice,
-    validate_update=immutability.validate_resource_slice_update,
+    revalidate=resource_slices.revalidate_resource_slice,
     prepare_create=cluster.prepare_resource_slice,
     counts_generation=True,
     warnings=extensions_warnings.resource_slice_warnings,
-    writes=Writes(changes_first=True),
     deletes=Deletes(shows_object=True),
 )
 

@@ -99,3 +99,8 @@ def is_reserved_for(claim: Object, pod_uid: str) -> bool:
 def as_consumer(pod: Object) -> Object:
     """The pod as an entry of `status.reservedFor`."""
     return {"resource": "pods", "name": name_of(pod), "uid": uid_of(pod)}
+
+
+def device_identity(entry: Object) -> tuple[str, ...]:
+    """The driver, pool, device and share that an allocation result or a device's status names."""
+    return tuple(entry.get(field) or "" for field in ("driver", "pool", "device", "shareID"))

@@ -142,11 +142,11 @@ def _all_paths(node: Node, value: Any, path: Path, found: set[Path]) -> None:
     """Collects all paths below a value that only one of two documents has."""
     if path:
         found.add(path)
-    if not value or not isinstance(value, dict | list):
+    if not isinstance(value, dict | list):
         return
     if isinstance(value, dict):
         if not node.atomic and node.kind in _MAPS:
-            for name, child in value.items():
+            for name, child in _children(node, value).items():
                 _all_paths(child_of(node, name), child, (*path, f"f:{name}"), found)
     elif not _atomic_list(node):
         element = _element(node)
@@ -238,10 +238,10 @@ def changed_fields(node: Node, old: Any, new: Any, removed: list[str] | None = N
 
 def _all_fields(node: Node, new: Any) -> Object:
     """The fieldsV1 trie of a value that did not exist before."""
-    if type(new) is dict and new and node.kind in _MAPS and not node.atomic:
+    if type(new) is dict and (new or node.nulls) and node.kind in _MAPS and not node.atomic:
         found = {".": LEAF}
-        for name in sorted(new):
-            value = new[name]
+        for name in sorted(new.keys() | node.nulls if node.nulls else new):
+            value = new.get(name)
             found[f"f:{name}"] = _all_fields(child_of(node, name), value) if type(value) in CONTAINERS else LEAF
         return found
     if type(new) is list and new and not _atomic_list(node):

@@ -11,6 +11,7 @@ DEFERRED = (
     "admission",
     "admission_policies",
     "authorization",
+    "claim_statuses",
     "configuration",
     "custom_resources",
     "dynamic_resources",

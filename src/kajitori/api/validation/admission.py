@@ -74,8 +74,9 @@ def _review_versions(path: str, versions: list[str]) -> Errors:
     for index, version in enumerate(versions):
         if version in seen:
             yield invalid(f"{path}[{index}]", version, "duplicate version")
+        else:
+            yield from must(f"{path}[{index}]", version, dns_1035_errors(version))
         seen.add(version)
-        yield from must(f"{path}[{index}]", version, dns_1035_errors(version))
     if not seen & set(_REVIEW_VERSIONS):
         yield invalid(path, versions, f"must include at least one of {', '.join(_REVIEW_VERSIONS)}")
 

@@ -16,6 +16,10 @@ every field return their result instead, because a generator costs more than suc
 IMMUTABLE = "field is immutable"
 INT32_MAX = 2**31 - 1
 _DRIVER_NAME_BYTES_MAX = 63
+_NOT_IN_TEMPLATES = (
+    "name", "generateName", "namespace", "selfLink", "uid", "resourceVersion", "generation", "creationTimestamp",
+    "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences", "finalizers", "managedFields",
+)  # fmt: skip
 
 
 def each(obj: Object, key: str, path: str) -> Iterable[tuple[Object, str]]:
@@ -145,6 +149,12 @@ def labels(path: str, found: Mapping[str, str] | None) -> Errors:
 def annotations(path: str, found: Mapping[str, str] | None) -> Errors:
     for key in sorted(found or {}):
         yield from must(path, key, label_key_errors(key.lower()))
+
+
+def only_labels_and_annotations(path: str, metadata: Object) -> Errors:
+    """Checks the metadata of a claim's template. Upstream derives the paths from Go's names, hence `uID`."""
+    given = (field for field in _NOT_IN_TEMPLATES if field in metadata)
+    return [forbidden(f"{path}.{field.replace('uid', 'uID')}", "cannot be set") for field in given]
 
 
 def label_selector(path: str, selector: Object | None) -> Errors:

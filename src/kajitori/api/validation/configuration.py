@@ -1,13 +1,13 @@
 """ConfigMaps, secrets, limits, quotas, leases, nodes and namespaces."""
 
 import base64
+import re
 
 import orjson
 
 from kajitori.api.field_errors import (
     FieldError,
     InOrder,
-    Verbatim,
     duplicate,
     first_errors,
     forbidden,
@@ -15,8 +15,9 @@ from kajitori.api.field_errors import (
     required,
     too_long,
 )
-from kajitori.api.formats import cidr_errors, config_key_errors
+from kajitori.api.formats import CIDR_RULE, cidr_errors, config_key_errors
 from kajitori.api.meta import Object
+from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import Errors, each, must, not_negative, positive, same_as_before, unsupported
 from kajitori.api.validation.resources import (
@@ -26,6 +27,7 @@ from kajitori.api.validation.resources import (
     resource_amount,
     resource_name,
 )
+from kajitori.api.values.go_text import quoted
 from kajitori.api.values.quantity import compare, parse
 from kajitori.kit.syntax_errors import json_error
 
@@ -201,7 +203,7 @@ def _limit_order(path: str, item: Object) -> Errors:
                 yield invalid(f"{path}.{field}[{name}]", shown, detail.format(smaller, larger))
         ratio = (item.get("maxLimitRequestRatio") or {}).get(name)
         if ratio is not None and compare(ratio, "1") < 0:
-            yield invalid(f"{path}.maxLimitRequestRatio[{name}]", Verbatim(ratio), f"ratio {ratio} is less than 1")
+            yield invalid(f"{path}.maxLimitRequestRatio[{name}]", ratio, f"ratio {ratio} is less than 1")
         if ratio is not None and low is not None and high is not None and parse(low).nanos:
             most = parse(high).nanos / parse(low).nanos
             if parse(ratio).nanos / 10**9 > most:
@@ -279,6 +281,11 @@ def _resource_quota(spec: Object) -> Errors:
         operator, values = expression.get("operator") or "", expression.get("values") or []
         if expression.get("scopeName") not in _QUOTA_SCOPES:
             yield invalid(f"{at}.scopeName", expression.get("scopeName") or "", "unsupported scope")
+        counted = _COUNTED_BY_SCOPE.get(expression.get("scopeName"), _COUNTED_FOR_SCOPES)
+        for _ in (_COUNTED_FOR_SCOPES - counted).intersection(spec.get("hard") or ()):
+            yield invalid(
+                at, as_shown("core.ScopeSelector", spec["scopeSelector"]), "unsupported scope applied to resource"
+            )
         if expression.get("scopeName") in _SCOPES_WITHOUT_VALUES and operator != "Exists":
             yield invalid(f"{at}.operator", operator, _ONLY_EXISTS)
         if operator in ("In", "NotIn"):
@@ -291,6 +298,9 @@ def _resource_quota(spec: Object) -> Errors:
                 yield invalid(f"{at}.values", values, detail)
         else:
             yield invalid(f"{at}.operator", operator, "not a valid selector operator")
+    for pair in _OPPOSED:
+        if pair <= {expression.get("scopeName") for expression in expressions}:
+            yield invalid(at, spec.get("scopes"), "conflicting scopes")
 
 
 def validate_resource_quota_update(new: Object, old: Object) -> list[FieldError]:
@@ -338,29 +348,75 @@ def validate_taints(path: str, taints: list[Object]) -> Errors:
         seen.add((key, effect))
 
 
+_FEATURE = re.compile(r"[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
+_FEATURE_LENGTH_MAX = 253
+_FEATURE_RULE = (
+    "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., MyFeature or "
+    "MyFeature/mySubFeature), and contain only alphanumeric characters and slashes"
+)
+
+
 def validate_node(node: Object) -> list[FieldError]:
     return first_errors(_node(node.get("spec") or {}, node.get("status") or {}))
 
 
 def _node(spec: Object, status: Object) -> Errors:
     yield from validate_taints("metadata.taints", spec.get("taints") or [])
-    for field in ("capacity", "allocatable"):
-        for name, quantity in sorted((status.get(field) or {}).items()):
-            yield from resource_amount(f"status.{field}.{name}", name, quantity)
+    yield from _node_resources(status)
+    capacity = ((status.get("nodeInfo") or {}).get("swap") or {}).get("capacity")
+    yield from positive("metadata.nodeSwapStatus.capacity", capacity)
+    yield from _declared_features(status.get("declaredFeatures") or [])
     blocks = spec.get("podCIDRs") or []
     for index, block in enumerate(blocks):
         yield from must(f"spec.podCIDRs[{index}]", block, cidr_errors(block))
     families = [":" in block for block in blocks]
-    if len(set(families)) != len(families):
+    malformed = next((index for index, block in enumerate(blocks) if CIDR_RULE in cidr_errors(block)), None)
+    if malformed is not None and blocks[1:]:
+        cause = f"invalid CIDR[{malformed}]: <nil> (invalid CIDR address: {blocks[malformed]})"
+        detail = f"invalid PodCIDRs. failed to check with dual stack with error:{cause}"
+        yield FieldError("InternalError", "spec.podCIDRs", None, detail)
+    if len(set(families)) != len(families) or (malformed is not None and blocks[1:]):
         yield invalid("spec.podCIDRs", blocks, "may specify no more than one CIDR for each IP family")
 
 
+def _node_resources(status: Object) -> Errors:
+    for field in ("capacity", "allocatable"):
+        for name, quantity in sorted((status.get(field) or {}).items()):
+            yield from resource_amount(f"status.{field}.{name}" if name else f"status.{field}[]", name, quantity)
+
+
+def _declared_features(names: list[str]) -> Errors:
+    for index, name in enumerate(names):
+        at = f"status.declaredFeatures[{index}]"
+        if index and name <= names[index - 1]:
+            yield (
+                duplicate(at, name)
+                if name == names[index - 1]
+                else invalid(at, name, "list must be sorted alphabetically")
+            )
+        if len(name) > _FEATURE_LENGTH_MAX:
+            rule = f"must be no more than {_FEATURE_LENGTH_MAX} characters"
+            yield invalid(at, name, f"invalid feature name {quoted(name)}: {rule}")
+        elif not _FEATURE.fullmatch(name):
+            yield invalid(at, name, f"invalid feature name {quoted(name)}: {_FEATURE_RULE}")
+
+
 def validate_node_update(new: Object, old: Object) -> list[FieldError]:
-    spec, before = new.get("spec") or {}, old.get("spec") or {}
-    errors = []
+    return first_errors(_node_update(new.get("spec") or {}, old.get("spec") or {}, new, old))
+
+
+def _node_update(spec: Object, before: Object, new: Object, old: Object) -> Errors:
+    addresses = (new.get("status") or {}).get("addresses") or []
+    seen: set[tuple[str, str]] = set()
+    for index, address in enumerate(addresses if addresses != (old.get("status") or {}).get("addresses") else ()):
+        if (key := (address.get("type") or "", address.get("address") or "")) in seen:
+            yield duplicate(f"status.addresses[{index}]", as_shown("core.NodeAddress", address))
+        seen.add(key)
     if before.get("podCIDRs") and spec.get("podCIDRs") != before["podCIDRs"]:
-        errors.append(forbidden("spec.podCIDRs", 'node updates may not change podCIDR except from "" to valid'))
+        yield forbidden("spec.podCIDRs", 'node updates may not change podCIDR except from "" to valid')
     if before.get("providerID") and spec.get("providerID") != before["providerID"]:
-        errors.append(forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid'))
+        yield forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid')
     # validate_node reports the taints too; as upstream, the causes have these errors twice
-    return [*first_errors(validate_taints("metadata.taints", spec.get("taints") or [])), *errors]
+    yield from validate_taints("metadata.taints", spec.get("taints") or [])
+    if spec.get("externalID") != before.get("externalID"):
+        yield forbidden("spec.externalID", "may not be updated")

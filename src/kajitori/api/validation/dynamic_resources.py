@@ -1,6 +1,9 @@
 """Device claims and device classes (KEP-4381)."""
 
 from collections.abc import Callable, Iterator
+from typing import Any
+
+import orjson
 
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, invalid, required, too_long
 from kajitori.api.formats import c_identifier, label_errors, subdomain_errors
@@ -8,18 +11,22 @@ from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import (
     Errors,
+    annotations,
     driver_name,
     each,
+    labels,
     limited,
     must,
     must_be_given,
     one_of,
+    only_labels_and_annotations,
 )
 from kajitori.api.validation.resources import is_extended
 
 _IDENTIFIER_BYTES_MAX = 32
 _REQUESTS_MAX = _CONSTRAINTS_MAX = _CONFIGS_MAX = _SELECTORS_MAX = 32
 _CHOICES_MAX = 8
+_EMBEDDED_BYTES_MAX = 10 * 1024
 _IDENTIFIER_RULE = (
     "a valid C identifier must start with alphabetic character or '_', followed by a string of alphanumeric characters "
     "or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName', regex used for validation is '[A-Za-z_][A-Za-z0-9_]*')"
@@ -52,7 +59,15 @@ def validate_resource_claim(claim: Object) -> list[FieldError]:
 
 
 def validate_resource_claim_template(template: Object) -> list[FieldError]:
-    return first_errors(_claim_spec("spec.spec", (template.get("spec") or {}).get("spec") or {}))
+    return first_errors(_template(template.get("spec") or {}))
+
+
+def _template(spec: Object) -> Errors:
+    metadata = spec.get("metadata") or {}
+    yield from annotations("spec.metadata.annotations", metadata.get("annotations"))
+    yield from labels("spec.metadata.labels", metadata.get("labels"))
+    yield from only_labels_and_annotations("spec.metadata", metadata)
+    yield from _claim_spec("spec.spec", spec.get("spec") or {})
 
 
 def each_of(
@@ -80,13 +95,13 @@ def each_of(
 
 def _claim_spec(path: str, spec: Object) -> Errors:
     devices, at = spec.get("devices") or {}, f"{path}.devices"
-    known = _request_names(devices)
+    known = request_names(devices)
     yield from each_of(devices, "requests", at, _REQUESTS_MAX, _request, named="name")
     yield from each_of(devices, "constraints", at, _CONSTRAINTS_MAX, lambda p, each: _constraint(p, each, known))
-    yield from each_of(devices, "config", at, _CONFIGS_MAX, lambda p, each: _config(p, each, known))
+    yield from each_of(devices, "config", at, _CONFIGS_MAX, lambda p, each: request_config(p, each, known))
 
 
-def _request_names(devices: Object) -> RequestNames:
+def request_names(devices: Object) -> RequestNames:
     return {
         request.get("name") or "": {choice.get("name") or "" for choice in request.get("firstAvailable") or ()}
         for request in devices.get("requests") or ()
@@ -169,13 +184,13 @@ def _requests(path: str, holder: Object, known: RequestNames) -> Errors:
         yield from beyond
         return
     for index, name in enumerate(names):
-        yield from _request_reference(f"{at}[{index}]", name, known)
+        yield from request_reference(f"{at}[{index}]", name, known)
     for index, name in enumerate(names):
         if name in names[:index]:
             yield duplicate(f"{at}[{index}]", name)
 
 
-def _request_reference(path: str, name: str, known: RequestNames) -> Errors:
+def request_reference(path: str, name: str, known: RequestNames) -> Errors:
     parts = name.split("/")
     if len(parts) > 2:
         yield invalid(path, name, _UNKNOWN_REQUEST)
@@ -224,7 +239,7 @@ def _identifier(path: str, name: str) -> Iterator[FieldError]:
         yield invalid(path, name, _IDENTIFIER_RULE)
 
 
-def _config(path: str, config: Object, known: RequestNames) -> Errors:
+def request_config(path: str, config: Object, known: RequestNames) -> Errors:
     yield from _requests(path, config, known)
     yield from _opaque(path, config)
 
@@ -238,5 +253,12 @@ def _opaque(path: str, config: Object) -> Errors:
     parameters = opaque.get("parameters")
     if parameters is None:
         yield required(f"{path}.opaque.parameters")
-    elif not isinstance(parameters, dict):
-        yield invalid(f"{path}.opaque.parameters", "<value omitted>", "must be a valid JSON object")
+    else:
+        yield from embedded_object(f"{path}.opaque.parameters", parameters)
+
+
+def embedded_object(path: str, value: Any) -> Errors:
+    if len(orjson.dumps(value)) > _EMBEDDED_BYTES_MAX:
+        yield too_long(path, "", _EMBEDDED_BYTES_MAX)
+    elif not isinstance(value, dict):
+        yield invalid(path, "<value omitted>", "must be a valid JSON object")

@@ -41,7 +41,8 @@ def validate_same_selector(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_attachment_update(new: Object, old: Object) -> list[FieldError]:
-    return list(unchanged("spec", "storage.VolumeAttachmentSpec", new.get("spec") or {}, old.get("spec") or {}))
+    spec = new.get("spec") or {}
+    return [] if spec == old["spec"] else [invalid("spec", as_shown("storage.VolumeAttachmentSpec", spec), IMMUTABLE)]
 
 
 def validate_resource_claim_update(new: Object, old: Object) -> list[FieldError]:
@@ -51,20 +52,6 @@ def validate_resource_claim_update(new: Object, old: Object) -> list[FieldError]
 def validate_resource_claim_template_update(new: Object, old: Object) -> list[FieldError]:
     struct = "resource.ResourceClaimTemplateSpec"
     return list(unchanged("spec", struct, new.get("spec") or {}, old.get("spec") or {}))
-
-
-def validate_resource_slice_update(new: Object, old: Object) -> list[FieldError]:
-    return first_errors(_slice_update(new.get("spec") or {}, old.get("spec") or {}))
-
-
-def _slice_update(new: Object, old: Object) -> Errors:
-    for path, after, before in (
-        ("spec.pool.name", (new.get("pool") or {}).get("name") or "", (old.get("pool") or {}).get("name") or ""),
-        ("spec.driver", new.get("driver") or "", old.get("driver") or ""),
-        ("spec.nodeName", new.get("nodeName"), old.get("nodeName")),
-    ):
-        if after != before:
-            yield invalid(path, after, IMMUTABLE)
 
 
 def validate_csi_node_update(new: Object, old: Object) -> list[FieldError]:

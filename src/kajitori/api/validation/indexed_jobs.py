@@ -2,7 +2,7 @@
 
 from kajitori.api.field_errors import InOrder, invalid, required, too_long, too_many
 from kajitori.api.meta import Object
-from kajitori.api.validation.checks import Errors, each, not_negative, one_of
+from kajitori.api.validation.checks import Errors, each, not_negative, optional_one_of
 from kajitori.api.values.job_indexes import index_ranges
 
 _PARALLELISM_MAX = _FAILED_MAX = _MANY = 100_000
@@ -21,16 +21,14 @@ def changes_indexes(spec: Object, stored: Object | None) -> bool:
 
 def completion_mode(path: str, spec: Object) -> Errors:
     mode = spec.get("completionMode")
-    if mode is None:
-        return
-    yield from one_of(f"{path}.completionMode", mode, ("NonIndexed", "Indexed"))
+    yield from optional_one_of(f"{path}.completionMode", mode, ("NonIndexed", "Indexed"))
     if mode == "Indexed":
         if spec.get("completions") is None:
             yield required(f"{path}.completions", "when completion mode is Indexed")
         if (spec.get("parallelism") or 0) > _PARALLELISM_MAX:
             detail = f"must be less than or equal to {_PARALLELISM_MAX} when completion mode is Indexed"
             yield invalid(f"{path}.parallelism", spec["parallelism"], detail)
-    elif mode == "NonIndexed":
+    elif mode in (None, "NonIndexed"):
         for name in ("backoffLimitPerIndex", "maxFailedIndexes"):
             if spec.get(name) is not None:
                 yield invalid(f"{path}.{name}", spec[name], "requires indexed completion mode")

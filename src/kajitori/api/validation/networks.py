@@ -5,6 +5,7 @@ import ipaddress
 
 from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import (
+    CIDR_RULE,
     cidr_errors,
     is_ip,
     label_errors,
@@ -110,8 +111,8 @@ def _backend(path: str, backend: Object) -> Errors:
         yield invalid(path, "", "cannot set both resource and service backends")
     elif resource is not None:
         yield from when_present(f"{path}.resource.apiGroup", resource.get("apiGroup"), subdomain_errors)
-        yield from must_be_given(f"{path}.resource.kind", resource.get("kind"))
-        yield from must_be_given(f"{path}.resource.name", resource.get("name"))
+        yield from must_be_given(f"{path}.resource.kind", resource.get("kind"), path_segment_errors)
+        yield from must_be_given(f"{path}.resource.name", resource.get("name"), path_segment_errors)
     elif service is None:
         yield invalid(path, "", "resource or service backend is required")
     else:
@@ -140,8 +141,8 @@ def _ingress_class(spec: Object) -> Errors:
     if parameters is None:
         return
     yield from when_present("spec.parameters.apiGroup", parameters.get("apiGroup"), subdomain_errors)
-    yield from must_be_given("spec.parameters.kind", parameters.get("kind"))
-    yield from must_be_given("spec.parameters.name", parameters.get("name"))
+    yield from must_be_given("spec.parameters.kind", parameters.get("kind"), path_segment_errors)
+    yield from must_be_given("spec.parameters.name", parameters.get("name"), path_segment_errors)
     scope = parameters.get("scope")
     yield from optional_one_of("spec.parameters.scope", scope, ("Cluster", "Namespace"))
     namespace = parameters.get("namespace")
@@ -213,7 +214,7 @@ def _ip_block(path: str, block: Object) -> Errors:
         return
     problems = cidr_errors(cidr)
     yield from must(f"{path}.cidr", cidr, problems)
-    for index, excluded in enumerate(block.get("except") or ()):
+    for index, excluded in enumerate(() if CIDR_RULE in problems else block.get("except") or ()):
         at = f"{path}.except[{index}]"
         excluded_problems = cidr_errors(excluded)
         yield from must(at, excluded, excluded_problems)

@@ -17,7 +17,7 @@ from kajitori.api.validation.checks import (
 )
 
 EFFECTS = ("NoExecute", "NoSchedule", "PreferNoSchedule")
-_OPERATORS = ("Equal", "Exists")
+_OPERATORS, _COMPARISONS = ("Equal", "Exists"), ("Lt", "Gt")
 _REQUIRED, _PREFERRED = (
     "requiredDuringSchedulingIgnoredDuringExecution",
     "preferredDuringSchedulingIgnoredDuringExecution",
@@ -41,9 +41,9 @@ def tolerations(path: str, spec: Object) -> Errors:
                 yield invalid(f"{at}.operator", value, ";".join(problems))
         elif operator == "Exists":
             if value:
-                yield invalid(f"{at}.operator", toleration, "value must be empty when `operator` is 'Exists'")
-        else:
-            yield unsupported(f"{at}.operator", operator, _OPERATORS)
+                yield invalid(f"{at}.operator", value, "value must be empty when `operator` is 'Exists'")
+        else:  # upstream lists the comparisons only when it rejects one
+            yield unsupported(f"{at}.operator", operator, _OPERATORS + _COMPARISONS * (operator in _COMPARISONS))
         if effect and effect not in EFFECTS:
             yield unsupported(f"{at}.effect", effect, ("NoSchedule", "PreferNoSchedule", "NoExecute"))
 
@@ -133,6 +133,7 @@ def _match_label_keys(path: str, holder: Object, field: str) -> Errors:
     keys: Sequence[str] = holder.get(field) or ()
     if keys and holder.get("labelSelector") is None:
         yield forbidden(f"{path}.{field}", "must not be specified when labelSelector is not set")
+        return
     for index, key in enumerate(keys):
         yield from must(f"{path}.{field}[{index}]", key, label_key_errors(key))
 

@@ -35,7 +35,7 @@ from kajitori.api.validation.containers import (
     main_containers,
 )
 from kajitori.api.validation.placement import affinity, scheduling_gates, spreading, tolerations
-from kajitori.api.validation.resources import pod_level, resource_amount
+from kajitori.api.validation.resources import pod_level, requirements
 from kajitori.api.validation.security import (
     ID_MAX,
     app_armor_profile,
@@ -142,8 +142,8 @@ def pod_spec(path: str, spec: Object, pod_name: str = "") -> Errors:
     yield from when_present(f"{path}.runtimeClassName", spec.get("runtimeClassName"), subdomain_errors)
     policy = spec.get("preemptionPolicy")
     yield from optional_one_of(f"{path}.preemptionPolicy", policy, ("PreemptLowerPriority", "Never"))
-    for name, quantity in (spec.get("overhead") or {}).items():
-        yield from resource_amount(f"{path}.overhead[{name}]", name, quantity)
+    if "overhead" in spec:
+        yield from requirements(f"{path}.overhead", {"limits": spec["overhead"]})
     if (system := spec.get("os")) is not None:
         if not system.get("name"):
             yield required(f"{path}.os.name")

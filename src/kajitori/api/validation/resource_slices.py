@@ -9,8 +9,9 @@ from typing import Any
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.meta import Object
+from kajitori.api.schema.internal_shapes import list_as_shown
 from kajitori.api.selectors import label_key_errors, label_value_errors
-from kajitori.api.validation.checks import Errors, driver_name, limited, must, must_be_given, one_of
+from kajitori.api.validation.checks import Errors, driver_name, limited, must, must_be_given, one_of, same_as_before
 from kajitori.api.validation.dynamic_resources import TAINT_EFFECTS, each_of, qualified_name
 from kajitori.api.validation.placement import node_selector
 from kajitori.api.validation.statuses import conditions as standard_conditions
@@ -44,9 +45,17 @@ def validate_resource_slice(resource_slice: Object) -> list[FieldError]:
     return first_errors(_resource_slice(resource_slice.get("spec") or {}))
 
 
-def _resource_slice(spec: Object) -> Errors:
+def revalidate_resource_slice(new: Object, old: Object) -> list[FieldError]:
+    return first_errors(_resource_slice(new.get("spec") or {}, old["spec"]))
+
+
+def _resource_slice(spec: Object, before: Object | None = None) -> Errors:
     yield from driver_name("spec.driver", spec.get("driver") or "")
     yield from _pool(spec.get("pool") or {})
+    if before is not None:
+        yield from same_as_before("spec.pool.name", (spec.get("pool") or {}).get("name") or "", before["pool"]["name"])
+        yield from same_as_before("spec.driver", spec.get("driver") or "", before["driver"])
+        yield from same_as_before("spec.nodeName", spec.get("nodeName"), before.get("nodeName"))
     yield from _place(spec)
     devices, counters = spec.get("devices"), spec.get("sharedCounters")
     if devices is not None and counters is not None:
@@ -105,7 +114,8 @@ def _place(spec: Object) -> Errors:
         yield from node_selector("spec.nodeSelector", selector)
         terms = selector.get("nodeSelectorTerms")
         if len(terms or ()) != 1:
-            yield invalid("spec.nodeSelector.nodeSelectorTerms", terms, "must have exactly one node selector term")
+            shown = list_as_shown("core.NodeSelectorTerm", terms)
+            yield invalid("spec.nodeSelector.nodeSelectorTerms", shown, "must have exactly one node selector term")
     yield from _set_flag("spec.allNodes", spec.get("allNodes"))
     yield from _set_flag("spec.perDeviceNodeSelection", spec.get("perDeviceNodeSelection"))
     given = _given(spec, _PLACES)
@@ -151,7 +161,7 @@ def _device(path: str, device: Object, elsewhere: bool) -> Errors:
     yield from each_of(device, "taints", path, _TAINTS_MAX, _taint)
     yield from each_of(device, "consumesCounters", path, _CONSUMED_SETS_MAX, _consumption, named="counterSet")
     yield from _place_of_device(path, device, elsewhere)
-    yield from _binding(path, device)
+    yield from binding_conditions(path, device)
 
 
 def _entries(
@@ -301,7 +311,7 @@ def _place_of_device(path: str, device: Object, elsewhere: bool) -> Errors:
         yield invalid(path, _listed(given), _PLACE_OF_DEVICE)
 
 
-def _binding(path: str, device: Object) -> Errors:
+def binding_conditions(path: str, device: Object) -> Errors:
     fields = ("bindingConditions", "bindingFailureConditions")
     conditions, failures = (device.get(field) for field in fields)
     for field in fields:

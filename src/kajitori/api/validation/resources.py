@@ -152,7 +152,9 @@ def pod_level(path: str, spec: Object) -> Errors:
     for side in ("limits", "requests"):
         for name, quantity in (resources.get(side) or {}).items():
             at = f"{path}.{side}[{name}]"
-            if not is_pod_level(name):
+            if problems := list(resource_name(at, name)):
+                yield from problems
+            elif not is_pod_level(name):
                 yield unsupported(at, name, sorted((*_POD_LEVEL, _HUGE_PAGES)))
             yield from resource_amount(at, name, quantity)
             if side == "requests":

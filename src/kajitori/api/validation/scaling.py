@@ -1,9 +1,10 @@
 """Autoscalers, disruption budgets, priority and runtime classes."""
 
 from kajitori.api.conversions.autoscaling import to_v2
-from kajitori.api.field_errors import FieldError, InOrder, duplicate, first_errors, forbidden, invalid, required
-from kajitori.api.formats import label_errors, path_segment_errors, qualified_name_errors
+from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required
+from kajitori.api.formats import label_errors, path_segment_errors
 from kajitori.api.meta import Object
+from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.validation.checks import (
     Errors,
     amount_or_percent,
@@ -18,7 +19,7 @@ from kajitori.api.validation.checks import (
     same_as_before,
 )
 from kajitori.api.validation.placement import tolerations
-from kajitori.api.validation.resources import container_resource_name, resource_amount
+from kajitori.api.validation.resources import container_resource_name, requirements
 from kajitori.api.values.quantity import parse
 
 _METRICS = {
@@ -208,7 +209,11 @@ def validate_disruption_budget(budget: Object) -> list[FieldError]:
 def _disruption_budget(spec: Object) -> Errors:
     least, most = spec.get("minAvailable"), spec.get("maxUnavailable")
     if least is not None and most is not None:
-        yield invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set")
+        yield invalid(
+            "spec",
+            as_shown("policy.PodDisruptionBudgetSpec", spec),
+            "minAvailable and maxUnavailable cannot be both set",
+        )
     for field, amount in (("minAvailable", least), ("maxUnavailable", most)):
         yield from amount_or_percent(f"spec.{field}", amount)
         yield from at_most_all(f"spec.{field}", amount)
@@ -255,21 +260,16 @@ def validate_runtime_class(runtime_class: Object) -> list[FieldError]:
 def _runtime_class(runtime_class: Object) -> Errors:
     handler = runtime_class.get("handler") or ""
     yield from must_be_given("handler", handler, label_errors)
-    for name, quantity in ((runtime_class.get("overhead") or {}).get("podFixed") or {}).items():
-        at = f"overhead.podFixed[{name}]"
-        yield from must(at, name, qualified_name_errors(name))
-        yield from resource_amount(at, name, quantity)
-        yield from container_resource_name(f"overhead.limits[{name}]", name)
+    yield from requirements("overhead", {"limits": (runtime_class.get("overhead") or {}).get("podFixed")})
     scheduling = runtime_class.get("scheduling") or {}
     yield from labels("scheduling.nodeSelector", scheduling.get("nodeSelector"))
     yield from tolerations("scheduling", scheduling)
     seen: list[Object] = []
     for toleration, at in each(scheduling, "tolerations", "scheduling"):
-        if toleration in seen:
-            fields = ("key", "operator", "value", "effect")
-            shown = {field.capitalize(): toleration.get(field) or "" for field in fields}
-            yield duplicate(at, InOrder(**shown, TolerationSeconds=toleration.get("tolerationSeconds")))
-        seen.append(toleration)
+        identity = {field: toleration.get(field) or "" for field in ("key", "operator", "value", "effect")}
+        if identity in seen:
+            yield duplicate(at, as_shown("core.Toleration", toleration))
+        seen.append(identity)
 
 
 def validate_runtime_class_update(new: Object, old: Object) -> list[FieldError]:

@@ -230,10 +230,10 @@ def _endpoints(endpoints: Object) -> Errors:
             for address, at in each(subset, field, path):
                 ip = address.get("ip") or ""
                 yield from must(f"{at}.ip", ip, ip_errors(ip))
-                if not is_ip(ip):
-                    yield invalid(f"{at}.ip", ip, "must be a valid IP address")
                 yield from when_given(f"{at}.hostname", address.get("hostname"), label_errors)
                 yield from when_present(f"{at}.nodeName", address.get("nodeName"), subdomain_errors)
+                if not is_ip(ip):
+                    yield invalid(f"{at}.ip", ip, "must be a valid IP address")
                 yield from _usable_address(f"{at}.ip", ip)
         several = len(subset.get("ports") or ()) > 1
         for port, at in each(subset, "ports", path):
@@ -253,17 +253,17 @@ def validate_endpoint_slice(endpoint_slice: Object) -> list[FieldError]:
     return first_errors(_endpoint_slice(endpoint_slice))
 
 
-def _endpoint_slice(endpoint_slice: Object) -> Errors:
+def revalidate_endpoint_slice(new: Object, old: Object) -> list[FieldError]:
+    """Endpoints that an update leaves alone are not checked again."""
+    return first_errors(_endpoint_slice(new, old.get("endpoints")))
+
+
+def _endpoint_slice(endpoint_slice: Object, before: list[Object] | None = None) -> Errors:
     kind = endpoint_slice.get("addressType") or ""
     if not kind:
         yield required("addressType")
     else:
         yield from one_of("addressType", kind, ("FQDN", "IPv4", "IPv6"))
-    endpoints = endpoint_slice.get("endpoints") or ()
-    if len(endpoints) > _ENDPOINTS_MAX:
-        yield too_many("endpoints", len(endpoints), _ENDPOINTS_MAX)
-    for index, endpoint in enumerate(endpoints):
-        yield from _slice_endpoint(f"endpoints[{index}]", endpoint, kind)
     ports = endpoint_slice.get("ports") or ()
     if len(ports) > _PORTS_MAX:
         yield too_many("ports", len(ports), _PORTS_MAX)
@@ -276,6 +276,11 @@ def _endpoint_slice(endpoint_slice: Object) -> Errors:
         names.add(name)
         yield from one_of(f"{at}.protocol", port.get("protocol"), _PROTOCOLS)
         yield from _app_protocol(at, port)
+    endpoints = () if endpoint_slice.get("endpoints") == before else endpoint_slice.get("endpoints") or ()
+    if len(endpoints) > _ENDPOINTS_MAX:
+        yield too_many("endpoints", len(endpoints), _ENDPOINTS_MAX)
+    for index, endpoint in enumerate(endpoints):
+        yield from _slice_endpoint(f"endpoints[{index}]", endpoint, kind)
 
 
 def _full_name(path: str, name: str) -> Errors:

@@ -9,6 +9,8 @@ from kajitori.api.meta import Object
 from kajitori.api.objects.pods import may_restart_all
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import Errors, each, must, unsupported
+from kajitori.api.validation.container_statuses import container_statuses, extended_claim
+from kajitori.api.values.json_path import syntax_error
 
 Rule = Callable[[Object, Object], list[FieldError]]
 
@@ -39,7 +41,7 @@ def counting(fields: Sequence[str], at_most: Sequence[tuple[str, str, str]] = ()
         for field, limit, named in at_most:
             if (count := status.get(field) or 0) > (status.get(limit) or 0):
                 errors.append(invalid(f"status.{field}", count, f"cannot be greater than {named}"))
-        if collisions and (status.get("collisionCount") or 0) < (before.get("collisionCount") or 0):
+        if collisions and "collisionCount" in before and (status.get("collisionCount") or 0) < before["collisionCount"]:
             errors.append(invalid("status.collisionCount", status.get("collisionCount") or 0, "cannot be decremented"))
         return errors
 
@@ -110,10 +112,10 @@ validate_daemon_set_status = counting(
 validate_autoscaler_status = counting(("currentReplicas", "desiredReplicas"))
 
 
-def conditions(status: Object) -> Errors:
+def conditions(status: Object, path: str = "status") -> Errors:
     """Checks conditions of the type metav1.Condition."""
     seen: set[str] = set()
-    for condition, at in each(status, "conditions", "status"):
+    for condition, at in each(status, "conditions", path):
         kind, reason, state = (condition.get(field) or "" for field in ("type", "reason", "status"))
         if kind in seen:
             yield duplicate(f"{at}.type", kind)
@@ -144,9 +146,12 @@ def validate_policy_status(new: Object, old: Object) -> list[FieldError]:
 def _policy_status(status: Object) -> Errors:
     checking = status.get("typeChecking") or {}
     for warning, at in each(checking, "expressionWarnings", "status.typeChecking"):
-        for field in ("warning", "fieldRef"):
-            if not warning.get(field):
-                yield required(f"{at}.{field}")
+        if not warning.get("warning"):
+            yield required(f"{at}.warning")
+        if not (reference := (warning.get("fieldRef") or "").strip()):
+            yield required(f"{at}.fieldRef")
+        elif problem := syntax_error(reference):
+            yield invalid(f"{at}.fieldRef", reference, f"invalid JSONPath: {problem}")
     yield from conditions(status)
 
 
@@ -186,11 +191,13 @@ def _pod_status(pod: Object, status: Object, old: Object, before: Object) -> Err
     for field in ("containerStatuses", "initContainerStatuses"):
         yield from _resurrected(field, status, before, old["spec"])
     yield from _claim_statuses(status, pod["spec"])
+    yield from extended_claim(status, pod["spec"])
     yield from _addresses("status.podIPs", status.get("podIPs") or [], before.get("podIPs") or [])
     hosts = status.get("hostIPs") or []
     if hosts and (status.get("hostIP") or "") != (hosts[0].get("ip") or ""):
         yield invalid("status.hostIPs[0].ip", hosts[0].get("ip") or "", "must be equal to `hostIP`")
     yield from _addresses("status.hostIPs", hosts, before.get("hostIPs") or [])
+    yield from container_statuses(status, pod["spec"])
 
 
 def _resurrected(field: str, status: Object, before: Object, spec: Object) -> Errors:
@@ -241,7 +248,11 @@ def _addresses(path: str, addresses: list[Object], before: list[Object]) -> Erro
         if address not in known:
             yield from legacy_ip(f"{path}[{index}]", address)
     families = [":" in address for address in found]
-    if len(set(families)) != len(families):
+    malformed = next((index for index, address in enumerate(found) if not is_ip(address)), None) if found[1:] else None
+    if malformed is not None:
+        detail = f"failed to check for dual stack with error:invalid IP[{malformed}]: {found[malformed]}"
+        yield FieldError("InternalError", path, None, detail)
+    if malformed is not None or len(set(families)) != len(families):
         shown = [{"IP": address} for address in found]
         yield invalid(path, shown, "may specify no more than one IP for each IP family")
 
@@ -314,29 +325,3 @@ def _flow_status(status: Object) -> Errors:
         seen.add(kind)
         if not kind:
             yield required(f"{at}.type")
-
-
-def validate_resource_claim_status(new: Object, old: Object) -> list[FieldError]:
-    return first_errors(_claim_status(new, new.get("status") or {}, old.get("status") or {}))
-
-
-def _claim_status(claim: Object, status: Object, before: Object) -> Errors:
-    reserved = status.get("reservedFor") or []
-    for index, consumer in enumerate(reserved):
-        for field in ("resource", "name", "uid"):
-            if not consumer.get(field):
-                yield required(f"status.reservedFor[{index}].{field}")
-    seen: list[str] = []
-    for index, consumer in enumerate(reserved):
-        if consumer.get("uid") in seen:
-            yield duplicate(f"status.reservedFor[{index}]", consumer.get("uid") or "")
-        seen.append(consumer.get("uid") or "")
-    if not reserved:
-        return
-    if status.get("allocation") is None:
-        yield forbidden("status.reservedFor", "may not be specified when `allocated` is not set")
-    elif claim["metadata"].get("deletionTimestamp"):
-        were = before.get("reservedFor") or []
-        if any(consumer not in were for consumer in reserved):
-            detail = "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set"
-            yield forbidden("status.reservedFor", detail)

@@ -3,9 +3,11 @@
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import subdomain_errors
 from kajitori.api.meta import Object
+from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import (
     IMMUTABLE,
+    INT32_MAX,
     Errors,
     distinct,
     driver_name,
@@ -15,12 +17,15 @@ from kajitori.api.validation.checks import (
     one_of,
     optional_one_of,
     same_as_before,
+    when_present,
+    within,
 )
 from kajitori.api.validation.resources import amount_not_negative
 from kajitori.api.validation.volumes import inline_volume
 
 _NODE_ID_MAX, _UPDATE_SECONDS_MIN = 256, 10
 _PARAMETERS_MAX, _PARAMETERS_BYTES_MAX = 512, 256 * 1024
+_ERROR_BYTES_MAX = 1024
 _FIXED_FIELDS = ("parameters", "provisioner", "reclaimPolicy", "volumeBindingMode")
 
 
@@ -43,11 +48,13 @@ def _storage_class(storage_class: Object) -> Errors:
     else:
         yield from one_of("volumeBindingMode", mode, ("Immediate", "WaitForFirstConsumer"))
     seen: list[dict[str, list[str]]] = []
-    for index, term in enumerate(storage_class.get("allowedTopologies") or ()):
+    terms = storage_class.get("allowedTopologies") or ()
+    for index, term in enumerate(terms):
         path = f"allowedTopologies[{index}].matchLabelExpressions"
         yield from _topology(path, term)
         said = {e.get("key") or "": sorted(set(e.get("values") or ())) for e in term.get("matchLabelExpressions") or ()}
-        if not said or said in seen:
+        # Upstream also compares with as many empty terms as there are terms.
+        for _ in range(seen.count(said) + (0 if said else len(terms))):
             yield FieldError("FieldValueDuplicate", path, "")
         seen.append(said)
 
@@ -86,10 +93,10 @@ def validate_storage_class_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_attachment(attachment: Object) -> list[FieldError]:
-    return first_errors(_attachment(attachment.get("spec") or {}))
+    return first_errors(_attachment(attachment.get("spec") or {}, attachment.get("status") or {}))
 
 
-def _attachment(spec: Object) -> Errors:
+def _attachment(spec: Object, status: Object) -> Errors:
     yield from driver_name("spec.attacher", spec.get("attacher") or "")
     source = spec.get("source") or {}
     inline, volume = source.get("inlineVolumeSpec"), source.get("persistentVolumeName")
@@ -101,11 +108,19 @@ def _attachment(spec: Object) -> Errors:
     elif volume is not None:
         if not volume:
             yield required("spec.source.persistentVolumeName", "must specify non empty persistentVolumeName")
-        yield from must("spec.source.persistentVolumeName", volume, subdomain_errors(volume))
     elif inline is not None:
         yield from inline_volume("spec.source.inlineVolumeSpec", inline)
     node = spec.get("nodeName") or ""
     yield from must("spec.nodeName", node, subdomain_errors(node))
+    metadata = status.get("attachmentMetadata") or {}
+    if sum(len(key) + len(value) for key, value in metadata.items()) > _PARAMETERS_BYTES_MAX:
+        yield too_long("status.attachmentMetadata", "", _PARAMETERS_BYTES_MAX)
+    for field in ("attachError", "detachError"):
+        error = status.get(field) or {}
+        if len((error.get("message") or "").encode()) > _ERROR_BYTES_MAX:  # upstream's message names the other limit
+            yield too_long(f"status.{field}.message", "", _PARAMETERS_BYTES_MAX)
+        yield from within(f"status.{field}.errorCode", error.get("errorCode"), 0, INT32_MAX)
+    yield from when_present("spec.source.persistentVolumeName", volume, subdomain_errors)
 
 
 def validate_csi_driver(driver: Object) -> list[FieldError]:
@@ -185,10 +200,11 @@ def _storage_capacity(capacity: Object) -> Errors:
 
 
 def validate_storage_capacity_update(new: Object, old: Object) -> list[FieldError]:
-    errors: list[FieldError] = []
-    for field in ("nodeTopology", "storageClassName"):
-        errors += same_as_before(field, new.get(field), old.get(field))
-    return errors
+    topology, before = new.get("nodeTopology"), old.get("nodeTopology")
+    errors = (
+        [] if topology == before else [invalid("nodeTopology", as_shown("meta.LabelSelector", topology), IMMUTABLE)]
+    )
+    return [*errors, *same_as_before("storageClassName", new.get("storageClassName"), old.get("storageClassName"))]
 
 
 def validate_attributes_class(attributes_class: Object) -> list[FieldError]:

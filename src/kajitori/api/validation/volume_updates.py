@@ -5,10 +5,12 @@ from copy import deepcopy
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid
 from kajitori.api.meta import Object
 from kajitori.api.schema.internal_shapes import as_shown, difference
-from kajitori.api.validation.checks import Errors
+from kajitori.api.selectors import label_key_errors
+from kajitori.api.validation.checks import Errors, must, unsupported
 from kajitori.api.validation.immutability import same
+from kajitori.api.validation.resources import is_native
 from kajitori.api.validation.volumes import validate_volume_of_cluster
-from kajitori.api.values.quantity import parse
+from kajitori.api.values.quantity import parse, value
 
 _OF_VOLUME = (
     "capacity",
@@ -26,6 +28,13 @@ _CLAIM_IMMUTABLE = (
     "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims\n"
 )
 _STORAGE_CLASS = "volume.beta.kubernetes.io/storage-class"
+_RESIZE_STATES = (
+    "ControllerResizeInProgress",
+    "ControllerResizeInfeasible",
+    "NodeResizeInProgress",
+    "NodeResizeInfeasible",
+    "NodeResizePending",
+)
 _ZONES = {
     "failure-domain.beta.kubernetes.io/zone": "topology.kubernetes.io/zone",
     "failure-domain.beta.kubernetes.io/region": "topology.kubernetes.io/region",
@@ -117,3 +126,29 @@ def _size_update(new: Object, old: Object, status: Object) -> Errors:
     capacity = (status.get("capacity") or {}).get("storage", "0")
     if parse(after).nanos < parse(before).nanos and parse(after).nanos <= parse(capacity).nanos:
         yield forbidden("spec.resources.requests.storage", "field can not be less than status.capacity")
+
+
+def validate_claim_status(new: Object, _old: Object) -> list[FieldError]:
+    return first_errors(_claim_status(new.get("status") or {}))
+
+
+def _claim_status(status: Object) -> Errors:
+    for name, quantity in (status.get("capacity") or {}).items():
+        yield from _amount(f"status.capacity[{name}]", quantity)
+    for name, state in (status.get("allocatedResourceStatuses") or {}).items():
+        yield from _resource_name("status.allocatedResourceStatuses", name)
+        if state not in _RESIZE_STATES:  # upstream shows the name instead of the state
+            yield unsupported("status.allocatedResourceStatuses", name, _RESIZE_STATES)
+    for name, quantity in (status.get("allocatedResources") or {}).items():
+        at = "status.allocatedResources"
+        yield from _resource_name(at, name) or _amount(f"{at}[{name}]", quantity)
+
+
+def _resource_name(path: str, name: str) -> list[FieldError]:
+    if problems := label_key_errors(name):
+        return list(must(path, name, problems))
+    return [unsupported(path, name, ("storage",))] if is_native(name) and name != "storage" else []
+
+
+def _amount(path: str, quantity: str) -> Errors:
+    return [invalid(path, value(quantity), "must be a valid resource quantity")] if parse(quantity).nanos < 0 else ()

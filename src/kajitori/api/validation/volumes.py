@@ -26,6 +26,7 @@ from kajitori.api.validation.checks import (
     must_be_given,
     no_backsteps,
     one_of,
+    only_labels_and_annotations,
     optional_one_of,
     relative_path,
 )
@@ -216,6 +217,7 @@ def _ephemeral(path: str, source: Object) -> Errors:
     metadata, at = template.get("metadata") or {}, f"{path}.volumeClaimTemplate"
     yield from annotations(f"{at}.metadata.annotations", metadata.get("annotations"))
     yield from labels(f"{at}.metadata.labels", metadata.get("labels"))
+    yield from only_labels_and_annotations(f"{at}.metadata", metadata)
     yield from claim_spec(f"{at}.spec", template.get("spec") or {})
 
 
@@ -295,7 +297,7 @@ def claim_spec(path: str, spec: Object) -> Errors:
     yield from label_selector(f"{path}.selector", spec.get("selector"))
     for mode in modes:
         yield from one_of(f"{path}.accessModes", mode, ACCESS_MODES)
-    if "ReadWriteOncePod" in modes and len(modes) > 1:
+    if "ReadWriteOncePod" in modes and len({*modes}.intersection(ACCESS_MODES)) > 1:
         yield forbidden(f"{path}.accessModes", "may not use ReadWriteOncePod with other access modes")
     storage = ((spec.get("resources") or {}).get("requests") or {}).get("storage")
     if storage is None:
@@ -382,7 +384,7 @@ def _access_modes(path: str, spec: Object) -> Errors:
         yield required(f"{path}.accessModes")
     for mode in modes:
         yield from one_of(f"{path}.accessModes", mode, ACCESS_MODES)
-    if "ReadWriteOncePod" in modes and len(modes) > 1:
+    if "ReadWriteOncePod" in modes and len({*modes}.intersection(ACCESS_MODES)) > 1:
         yield forbidden(f"{path}.accessModes", "may not use ReadWriteOncePod with other access modes")
 
 

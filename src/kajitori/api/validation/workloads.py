@@ -7,6 +7,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, percent_errors
 from kajitori.api.meta import Object
+from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.selectors import LabelSelector, from_label_selector, label_key_errors, label_value_errors
 from kajitori.api.validation.checks import (
     Errors,
@@ -278,7 +279,8 @@ def _stateful_set_strategy(path: str, strategy: Object) -> Errors:
     kind, rolling = strategy.get("type") or "", strategy.get("rollingUpdate")
     if kind == "OnDelete":
         if rolling is not None:
-            yield invalid(f"{path}.rollingUpdate", rolling, "only allowed for updateStrategy 'RollingUpdate'")
+            shown = as_shown("apps.RollingUpdateStatefulSetStrategy", rolling)
+            yield invalid(f"{path}.rollingUpdate", shown, "only allowed for updateStrategy 'RollingUpdate'")
     elif kind == "RollingUpdate":
         at = f"{path}.rollingUpdate"
         yield from not_negative(f"{at}.partition", (rolling or {}).get("partition"))
@@ -288,7 +290,7 @@ def _stateful_set_strategy(path: str, strategy: Object) -> Errors:
             yield invalid(f"{at}.maxUnavailable", unavailable, "cannot be 0")
         yield from at_most_all(f"{at}.maxUnavailable", unavailable)
     else:
-        shown = rolling and InOrder(Partition=rolling.get("partition"), MaxUnavailable=rolling.get("maxUnavailable"))
+        shown = as_shown("apps.RollingUpdateStatefulSetStrategy", rolling)
         detail = "must be 'RollingUpdate' or 'OnDelete'"
         yield invalid(path, InOrder(Type=kind, RollingUpdate=shown), detail)
 

@@ -11,6 +11,7 @@ from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, forbidden
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.objects.resource_claims import device_identity
 from kajitori.apiserver.authn.service_accounts import NODE_NAME
 from kajitori.apiserver.authz.impersonation_modes import account_name
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
@@ -125,7 +126,7 @@ def _changed_drivers(after: Iterable[Object], before: Iterable[Object]) -> list[
 
 
 def _by_device(devices: Iterable[Object]) -> Mapping[tuple[str, ...], Object]:
-    return {tuple(each.get(field) or "" for field in ("driver", "pool", "device", "shareID")): each for each in devices}
+    return {device_identity(each): each for each in devices}
 
 
 def _is_on(user: User, allocation: Object) -> bool:

@@ -22,9 +22,9 @@ from kajitori.api.schema.structural_defaults import Defaults, has_default
 from kajitori.api.subresource import Subresource, custom_status, scale
 from kajitori.api.values.durations import time_since
 from kajitori.api.values.go_text import go_text
+from kajitori.api.values.json_path import compile_path
 from kajitori.api.warnings.extensions import custom_object_warnings
 from kajitori.apiserver.customresources.conversion_cache import Memory, Shown, ShownDocuments
-from kajitori.apiserver.customresources.json_path import compile_path
 from kajitori.apiserver.customresources.validation import CustomValidation
 from kajitori.apiserver.discovery.groups import version_rank
 from kajitori.apiserver.store.documents import STORED_BYTES_MAX

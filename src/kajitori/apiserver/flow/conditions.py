@@ -7,7 +7,8 @@ from functools import partial
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, condition_of, name_of
+from kajitori.api.patch.apply import apply
 from kajitori.api.times import timestamp
 from kajitori.apiserver.flow.configuration import level_name
 from kajitori.apiserver.requests.interfaces import Objects
@@ -16,6 +17,7 @@ from kajitori.storage.interface import StorageError
 
 log = logging.getLogger(__name__)
 _TYPE = "Dangling"
+_MANAGER = "api-priority-and-fairness-config-consumer-v1"
 
 
 class DanglingConditions:
@@ -75,11 +77,9 @@ def _has_condition(schema: Object, wanted: Object) -> bool:
 def _with(wanted: Object, schema: Object) -> Object:
     if _has_condition(schema, wanted):
         return schema
-    status = schema.get("status") or {}
-    others = []
-    for condition in status.get("conditions") or ():
-        if condition.get("type") != _TYPE:
-            others.append(condition)
-        elif condition.get("status") == wanted["status"]:
-            wanted = {**wanted, "lastTransitionTime": condition.get("lastTransitionTime")}
-    return {**schema, "status": {**status, "conditions": [*others, wanted]}}
+    now, known = wanted["lastTransitionTime"], condition_of(schema, _TYPE) or {}
+    if known.get("status") == wanted["status"]:
+        wanted = {**wanted, "lastTransitionTime": known.get("lastTransitionTime") or now}
+    head = {"apiVersion": FLOW_SCHEMA.api_version, "kind": FLOW_SCHEMA.kind, "metadata": {"name": name_of(schema)}}
+    config = {**head, "status": {"conditions": [wanted]}}
+    return apply(FLOW_SCHEMA, schema, config, _MANAGER, now, force=True, subresource="status")

@@ -124,7 +124,9 @@ class DraDrivers:
 
     def _note_health(self, instance: _Instance, device: Any) -> None:
         key, timeout_s = (device.device.pool_name, device.device.device_name), device.health_check_timeout_seconds
-        message = device.message if len(device.message) <= MESSAGE_MAX else f"{device.message[: MESSAGE_MAX - 3]}..."
+        message = device.message
+        if len(encoded := message.encode()) > MESSAGE_MAX:  # the API server counts bytes
+            message = encoded[: MESSAGE_MAX - 3].decode(errors="ignore") + "..."
         health = Health({1: "Healthy", 2: "Unhealthy"}.get(device.health, "Unknown"), message)
 
         def expire() -> None:

@@ -62,8 +62,8 @@ def container_status(state: PodState, container: Object, *, ending: bool) -> Obj
     status["ready"] = _ready(state, newest, kind, started)
     if container.get("volumeMounts"):
         status["volumeMounts"] = [_mount_status(mount, newest) for mount in container["volumeMounts"]]
-    if newest is not None and newest.user is not None:
-        user = newest.user
+    # An image may name IDs beyond 31 bits, with which the API server would reject the whole status.
+    if newest is not None and (user := newest.user) is not None and max(user.uid, user.gid, *user.groups) < 1 << 31:
         status["user"] = {"linux": {"uid": user.uid, "gid": user.gid, "supplementalGroups": list(user.groups)}}
     if health := state.device_health.get(name):
         status["allocatedResourcesStatus"] = health

@@ -4,6 +4,7 @@ r"""The JSONPath of printer columns and selectable fields: `.spec.a`, `['b']`, `
 A dot in a name is written `\.`. Source: client-go's util/jsonpath, and kubectl's JSONPath page.
 """
 
+import contextlib
 import operator
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -25,7 +26,7 @@ _FILTER = re.compile(
 _COMPARISON = re.compile(r"([^!<>=]+)([!<>=]+)(.+)", re.DOTALL)
 _SLICE = re.compile(r"(-?\d*)(:-?\d*)?(:-?\d*)?", re.ASCII)
 _KEY = re.compile(r"'([^']*)'")
-_NUMBER = re.compile(r"[+-]?[\d.]+", re.ASCII)
+_NUMBER = re.compile(r"[+-][\d.]*|[\d.]+", re.ASCII)
 _WORD = re.compile(r"[^\s.,\[\]$@{}]+")
 _COMPARED: dict[str, Callable[[Any, Any], bool]] = {
     "<": operator.lt,
@@ -49,6 +50,17 @@ def compile_path(text: str) -> Callable[[Any], list[Any]]:
             return []
 
     return find
+
+
+def syntax_error(text: str) -> str:
+    """Upstream's message about an invalid path; "" for a valid one."""
+    try:
+        list(_steps(text))
+    except ValueError as error:
+        return str(error).removeprefix(f"{text!r}: ")
+    except RecursionError:
+        return "nested too deeply"
+    return ""
 
 
 def _applied(steps: list[Step], found: list[Any]) -> list[Any]:
@@ -111,12 +123,12 @@ def _literal(path: str, at: int) -> tuple[int, Step]:
             raise ValueError(f"{path!r}: unterminated quoted string")
         return end + 1, _constant(re.sub(r"\\(.)", r"\1", path[at + 1 : end]))
     if (match := _NUMBER.match(path, at)) is not None:
-        try:
-            return match.end(), _constant(int(match[0]))
-        except ValueError:
-            return match.end(), _constant(float(match[0]))
+        for number in (int, float):
+            with contextlib.suppress(ValueError):
+                return match.end(), _constant(number(match[0]))
+        raise ValueError(f"{path!r}: cannot parse number {match[0]}")
     if (match := _WORD.match(path, at)) is None or not (path[at].isalnum() or path[at] == "_"):
-        raise ValueError(f"{path!r}: unrecognized character in action: {path[at]!r}")
+        raise ValueError(f"{path!r}: unrecognized character in action: U+{ord(path[at]):04X} {path[at]!r}")
     return match.end(), _constant(match[0] == "true") if match[0] in ("true", "false") else _unknown
 
 
