@@ -91,6 +91,8 @@ class ServerWire:
         async with aclosing(_pieces(response)) as pieces:
             whole = await read_all(pieces)
         responded = {name.lower(): value for name, value in response.headers}
+        if "warning" in responded:
+            responded["warning"] = ", ".join(value for name, value in response.headers if name == "Warning")
         return WireResponse(response.status, {"content-type": response.content_type, **responded}, whole)
 
     @asynccontextmanager

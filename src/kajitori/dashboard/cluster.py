@@ -30,6 +30,7 @@ class Cluster:
         self.connection = connection
         self.clock = clock
         self.client = WireClient(self)
+        self.shell_cache: Object = {}
 
     @property
     def address(self) -> object:

@@ -23,7 +23,14 @@ def run(cluster: Cluster, params: Params, *, read_only: bool) -> AsyncGenerator[
     if len(files) > FILES_MAX or sum(map(len, files.values())) > CHARACTERS_MAX:
         raise BadRequest(f"a command takes at most {FILES_MAX} files with {CHARACTERS_MAX} characters: delete some")
     namespace = params.segment("namespace") or "default"
-    shell = Shell(cluster.connection, cluster.clock, dict(files), namespace=namespace, read_only=read_only)
+    shell = Shell(
+        cluster.connection,
+        cluster.clock,
+        dict(files),
+        namespace=namespace,
+        read_only=read_only,
+        cache=cluster.shell_cache,
+    )
     return _messages(shell, params.text("text"))
 
 

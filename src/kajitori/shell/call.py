@@ -5,7 +5,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, MutableMapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, Generic, NamedTuple, Protocol, TypeVar
 
 from kajitori.client.interface import Client
 from kajitori.client.wire import WireResponse
@@ -100,6 +100,8 @@ class Context:
     files: MutableMapping[str, str]
     namespace: str
     programs: Mapping[str, "Program"]
+    cache: dict[str, Any]
+    """Documents of discovery, which programs keep between commands."""
 
 
 @dataclass(frozen=True, slots=True)

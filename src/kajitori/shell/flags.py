@@ -96,3 +96,12 @@ def _check(spelling: str, kind: str, value: str) -> None:
         return
     reason = f"strconv.{parser}: parsing {quoted(value)}: invalid syntax"
     raise FlagError(f'invalid argument {quoted(value)} for "{spelling}" flag: {reason}')
+
+
+def spellings(declared: str) -> list[str]:
+    """The flags as a help text shows them."""
+    shown = {"": "", "=": "=TEXT", "#": "=NUMBER", "?": "[=TEXT]"}
+    found = (each.groups("") for each in _DECLARATION.finditer(declared))
+    return [
+        f"-{short}, " * bool(short) + f"{'--' if name[1:] else '-'}{name}{shown[kind]}" for short, name, kind in found
+    ]

@@ -16,6 +16,9 @@ def lazy(module: str, function: str, summary: str) -> Program:
 
 
 PROGRAMS: dict[str, Program] = {
+    "kubectl": lazy("kubectl.main", "run", "Control the cluster; `kubectl help` lists the commands"),
+    "k": lazy("kubectl.main", "run", "Short for kubectl"),
+    "kajitori": lazy("own_commands", "run", "`kajitori why` explains what is broken, `kajitori history` what changed"),
     "help": lazy("utilities", "help_", "List the programs"),
     "ls": lazy("utilities", "ls", "List the files"),
     "cat": lazy("utilities", "cat", "Print files"),

@@ -10,7 +10,7 @@ import asyncio
 import logging
 from collections.abc import AsyncGenerator, Callable, Mapping, MutableMapping, Sequence
 from fnmatch import fnmatchcase
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from kajitori.api.errors import StatusError
 from kajitori.client.interface import Disconnected
@@ -32,7 +32,8 @@ class Exit(NamedTuple):
 
 class Shell:
     """One terminal. Redirections write to `files`. With `read_only`, every request that would change the cluster
-    fails. Closing or cancelling a generator ends its command, like Ctrl-C."""
+    fails. Closing or cancelling a generator ends its command, like Ctrl-C. Terminals of one cluster may share a
+    `cache`."""
 
     def __init__(
         self,
@@ -43,10 +44,12 @@ class Shell:
         namespace: str = "default",
         read_only: bool = False,
         programs: Mapping[str, Program] = PROGRAMS,
+        cache: dict[str, Any] | None = None,
     ) -> None:
         connection = ReadOnly(connection) if read_only else connection
         files = {} if files is None else files
-        self.context = Context(connection, WireClient(connection), clock, files, namespace, programs)
+        cache = {} if cache is None else cache
+        self.context = Context(connection, WireClient(connection), clock, files, namespace, programs, cache)
 
     def run(self, text: str) -> AsyncGenerator[Output | Exit]:
         """One or more lines. Nothing runs if any of them has a syntax error."""

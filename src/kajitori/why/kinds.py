@@ -55,15 +55,22 @@ def named(word: str, resources: Iterable[Resource]) -> Resource | None:
 async def served_kinds(client: Client) -> list[Resource]:
     """Each in its preferred version. Raises StatusError and WhyError."""
     found: dict[str, Resource] = {}
+    for resource in await served_versions(client):
+        found.setdefault(resource.qualified_name, resource)
+    return list(found.values())
+
+
+async def served_versions(client: Client) -> list[Resource]:
+    """Each kind in all its versions, the preferred one first. Raises StatusError and WhyError."""
+    found: list[Resource] = []
     for path in ("/api", "/apis"):
         code, headers, body = await client.raw("GET", path, headers={"Accept": DISCOVERY})
         if code != 200:
             raise error_of(WireResponse(code, headers, body))
         if (groups := orjson.loads(body).get("items")) is None:
             raise WhyError("the API server has no aggregated discovery: it needs Kubernetes v1.30 or newer")
-        for resource in (each for group in groups for each in _kinds_of(group)):
-            found.setdefault(resource.qualified_name, resource)
-    return list(found.values())
+        found += (each for group in groups for each in _kinds_of(group))
+    return found
 
 
 def _kinds_of(group: Object) -> Iterator[Resource]:
@@ -78,6 +85,7 @@ def _kinds_of(group: Object) -> Iterator[Resource]:
                     singular=each.get("singularResource") or "",
                     namespaced=each["scope"] == "Namespaced",
                     short_names=tuple(each.get("shortNames") or ()),
+                    categories=tuple(each.get("categories") or ()),
                     verbs=tuple(each.get("verbs") or ()),
                     subresources=tuple(
                         Subresource(name=one["subresource"], verbs=()) for one in each.get("subresources") or ()

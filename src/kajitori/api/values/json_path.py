@@ -39,14 +39,17 @@ _COMPARED: dict[str, Callable[[Any, Any], bool]] = {
 
 
 @lru_cache(maxsize=4096)
-def compile_path(text: str) -> Callable[[Any], list[Any]]:
-    """A function that returns all values at the path in a document. Raises ValueError if the path is invalid."""
+def compile_path(text: str, *, strict: bool = False) -> Callable[[Any], list[Any]]:
+    """A function that returns all values at the path in a document; if `strict`, it may raise Unfit. Raises ValueError
+    if the path is invalid."""
     steps = list(_steps(text.strip().removeprefix("{").removesuffix("}")))
 
     def find(document: Any) -> list[Any]:
         try:
             return _applied(steps, [document])
         except Unfit:
+            if strict:
+                raise
             return []
 
     return find

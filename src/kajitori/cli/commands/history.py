@@ -1,9 +1,6 @@
 """`kajitori history`."""
 
-import re
-from contextlib import suppress
 from dataclasses import asdict
-from datetime import datetime
 from pathlib import Path
 
 import click
@@ -15,6 +12,7 @@ from kajitori.cli.help import Command
 from kajitori.cli.interface import Application, HistoryQuery, WhyOptions
 from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options, yes_option
 from kajitori.cli.output import print_json
+from kajitori.history.arguments import kinds_and_name, moment
 
 _EXAMPLES = (
     "kajitori history deployment/web -n shop    # who changed what, and when",
@@ -24,8 +22,6 @@ _EXAMPLES = (
     'kajitori history --since "$before" deployments',
 )
 _OF_LISTS = ("all_namespaces", "limit", "status", "content", "actor")
-_UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-_DURATION = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)([smhd])")
 
 
 @click.command(cls=Command, examples=_EXAMPLES)
@@ -75,8 +71,11 @@ def history(
     application: Application = context.obj
     given = {name for name in context.params if context.get_parameter_source(name) is ParameterSource.COMMANDLINE}
     options = WhyOptions(data_dir, "data_dir" in given, kubeconfig, context_name, user, namespace)
-    kinds, name = _object(kinds) if any("/" in word for word in kinds) else (kinds, "")
-    (first, since_s), (last, until_s) = _moment("--since", since), _moment("--until", until)
+    try:
+        kinds, name = kinds_and_name(kinds)
+        (first, since_s), (last, until_s) = moment("--since", since), moment("--until", until)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
     if all_namespaces and (name or namespace):
         raise click.UsageError("-A cannot be combined with -n or KIND/NAME")
     if "yes" in given and not erase:
@@ -125,24 +124,3 @@ def _erase(application: Application, options: WhyOptions, kind: str, name: str, 
     else:
         within = f" in the namespace {erased['namespace']}" if erased["namespace"] else ""
         click.echo(f"Erased the history of {subject}{within}, up to revision {erased['revision']}.")
-
-
-def _object(words: tuple[str, ...]) -> tuple[tuple[str], str]:
-    kind, _, name = words[0].partition("/")
-    if len(words) > 1 or not kind or not name or "/" in name:
-        raise click.UsageError(f"{' '.join(words)!r}: give one object as KIND/NAME, and its namespace with -n")
-    return (kind,), name
-
-
-def _moment(option: str, text: str) -> tuple[int, float | None]:
-    """A revision or a time, as `HistoryQuery` has them."""
-    if re.fullmatch(r"[0-9]{0,18}", text):
-        return int(text or 0), None
-    parts = _DURATION.findall(text)
-    if "".join(map("".join, parts)) == text and (ago_s := sum(float(count) * _UNITS_S[unit] for count, unit in parts)):
-        return 0, -ago_s
-    with suppress(ValueError, OverflowError, OSError):
-        return 0, max(datetime.fromisoformat(text).timestamp(), 0.0)  # local time, if it has no zone
-    raise click.UsageError(
-        f"{option} {text}: must be a revision, a duration such as 10m or 1h30m, or a time such as 2026-01-31T12:00:00Z"
-    )

@@ -1,9 +1,7 @@
 """`kajitori why`."""
 
-import re
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 from click.core import ParameterSource
@@ -12,9 +10,6 @@ from kajitori.cli.help import Command
 from kajitori.cli.interface import Application, WhyOptions
 from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options
 from kajitori.cli.output import print_json
-
-if TYPE_CHECKING:
-    from kajitori.why.facts.rbac import Request
 
 _EXAMPLES = (
     "kajitori why -A                    # everything that is broken, by root cause",
@@ -81,23 +76,30 @@ def why(
     be checked. KIND is any kind, as for kubectl; a name without a kind is that of a pod. With a URL or --to, explain
     where traffic goes and what blocks it. With can-i, or with the text of a Forbidden error, explain a denied request.
     """
+    from kajitori.why.arguments import BadArguments, checked_request, connection, kind_and_name
     from kajitori.why.text import render, render_scan
 
     application: Application = context.obj
     is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
     options = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace, may_exec=not no_exec)
-    request = _request(words)
-    if words and files:
-        raise click.UsageError("give either KIND/NAME or -f FILE")
-    if request and request.user and (user or namespace or all_namespaces):
-        raise click.UsageError("the error names the user and the namespace: leave out --as, -n and -A")
-    if protocol and not to:
-        raise click.UsageError("--protocol needs --to")
-    if all_namespaces and (namespace or files or to or (words and not request)):
-        raise click.UsageError("-A is for a scan or can-i: leave out the object, -f and -n")
-    if to or (len(words) == 1 and "://" in words[0] and not request):
-        if to:
-            chain = application.why_connection(options, *_connection(words, to), protocol or "TCP")
+    try:
+        request = checked_request(
+            words,
+            has_files=bool(files),
+            to=to,
+            protocol=protocol or "",
+            user=user,
+            namespace=namespace,
+            all_namespaces=all_namespaces,
+        )
+        route = connection(words, to) if to else None
+        is_url = len(words) == 1 and "://" in words[0] and not request
+        subject = kind_and_name(words) if words and not (request or is_url) else ("", "")
+    except BadArguments as error:
+        raise click.UsageError(str(error)) from None
+    if route or is_url:
+        if route:
+            chain = application.why_connection(options, *route, protocol or "TCP")
         else:
             chain = application.why_url(options, words[0])
         text, document = chain.text(), chain.document()
@@ -109,7 +111,7 @@ def why(
         if request:
             one = application.why_denied(options, request, all_namespaces=all_namespaces)
         else:
-            one = application.why(options, *_kind_and_name(words))
+            one = application.why(options, *subject)
         text, document = render(one), one.document()
     else:
         scan = application.why_scan(options, all_namespaces=all_namespaces)
@@ -120,32 +122,3 @@ def why(
         print_json(document)
     if exit_code and not document["ok"]:
         sys.exit(1)
-
-
-def _request(words: tuple[str, ...]) -> "Request | None":
-    from kajitori.why.facts.rbac import DENIAL, Request
-
-    if denial := DENIAL.search(" ".join(words)):
-        return Request.of(denial)
-    if words[:1] != ("can-i",) or len(words) == 1:
-        return None
-    if len(words) not in (3, 4):
-        raise click.UsageError("give can-i VERB RESOURCE[/SUBRESOURCE] [NAME]")
-    return Request("", words[1], "", words[2], name="".join(words[3:]))
-
-
-def _connection(words: tuple[str, ...], to: str) -> tuple[str, tuple[str, str], str]:
-    """The source's name, the target's namespace and name, and the port."""
-    kind, source = _kind_and_name(words) if words else ("", "")
-    if kind.lower() not in ("pod", "pods", "po"):
-        raise click.UsageError("--to needs a pod as the source: give pod/NAME")
-    if (target := re.fullmatch(r"(?:([^/:]+)/)?([^/:]+):([^/:]+)", to)) is None:
-        raise click.UsageError(f"--to {to}: must be NAME:PORT or NAMESPACE/NAME:PORT, for a pod or a Service")
-    return source, (target[1] or "", target[2]), target[3]
-
-
-def _kind_and_name(words: tuple[str, ...]) -> tuple[str, str]:
-    parts = "/".join(words).split("/")
-    if len(parts) > 2 or not all(parts):
-        raise click.UsageError(f"{' '.join(words)!r}: give one object as KIND/NAME, and its namespace with -n")
-    return parts[0] if len(parts) == 2 else "pod", parts[-1]

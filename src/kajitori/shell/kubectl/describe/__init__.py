@@ -1,0 +1,1 @@
+"""`kubectl describe`. A description is a sequence of lines whose cells are separated by tabs; `main` aligns them."""
