@@ -151,7 +151,7 @@ async def _side() -> AsyncGenerator[Side]:
 
 @asynccontextmanager
 async def both_sides() -> AsyncGenerator[tuple[Side, Side]]:
-    async with _side() as real, _side() as own:
+    async with _side() as real, _side() as own:  # noqa: SIM117
         async with await asyncio.start_server(partial(_serve, real), "127.0.0.1", 0) as server:
             with TemporaryDirectory() as name:
                 home, url = Path(name), f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"

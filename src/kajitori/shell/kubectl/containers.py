@@ -5,7 +5,7 @@ from collections.abc import Callable
 from fnmatch import fnmatchcase
 
 from kajitori.api.columns.cells import at
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, name_of
 from kajitori.api.values import quantity
 from kajitori.api.values.go_text import quoted
 from kajitori.shell.kubectl.command import Kubectl, Target
@@ -113,9 +113,7 @@ async def env(k: Kubectl) -> None:
 
     def change(obj: Object) -> None:
         if not (found := _containers(obj, pattern)):
-            k.note(
-                f"Warning: {obj['kind']}/{obj['metadata']['name']} does not have any containers matching {quoted(pattern)}"
-            )
+            k.note(f"Warning: {obj['kind']}/{name_of(obj)} does not have any containers matching {quoted(pattern)}")
         for container in found:
             variables = {each["name"]: each for each in container.pop("env", ())}
             variables |= {name: {"name": name, **value} for name, value in wanted.items()}

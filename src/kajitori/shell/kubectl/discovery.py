@@ -87,12 +87,10 @@ class _Schemas:
 
     def explained(self, schema: Object, path: list[str]) -> Iterator[str]:
         for name in path:
-            if (
-                schema := next((each["properties"] for each in self._layers(schema) if "properties" in each), {}).get(
-                    name
-                )
-            ) is None:
+            found = [each["properties"][name] for each in self._layers(schema) if name in each.get("properties", ())]
+            if not found:
                 raise Error(f'field "{path[-1]}" does not exist')
+            schema = found[0]
         if path:
             values = "".join(f"\n    {_value(each)}" for each in schema.get("enum", ()))
             yield f"FIELD: {path[-1]} <{self._type(schema)}>\n{'ENUM:' * bool(values)}{values}\n\n"
@@ -104,7 +102,8 @@ class _Schemas:
     def _fields(self, schema: Object, indent: int, outer: tuple[int, ...]) -> Iterator[str]:
         for layer in self._layers(schema):
             for name, field in sorted(layer.get("properties", {}).items()) if id(layer) not in outer else ():
-                yield f"{' ' * indent}{name}\t<{self._type(field)}>{' -required-' * (name in layer.get('required', ()))}\n"
+                mark = " -required-" * (name in layer.get("required", ()))
+                yield f"{' ' * indent}{name}\t<{self._type(field)}>{mark}\n"
                 if values := [_value(each) for each in field.get("enum", ())]:
                     yield f"{' ' * indent}enum: {', '.join(values[:_ENUM_MAX])}{', ....' * bool(values[_ENUM_MAX:])}\n"
                 if self._recursive:

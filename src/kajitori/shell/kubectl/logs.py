@@ -13,7 +13,8 @@ from kajitori.shell.kubectl.command import Kubectl, Target
 from kajitori.shell.kubectl.errors import Error
 from kajitori.shell.kubectl.targets import listed, select
 
-_USAGE = "expected 'logs [-f] [-p] (POD | TYPE/NAME) [-c CONTAINER]'.\nPOD or TYPE/NAME is a required argument for the logs command"
+_USAGE = """expected 'logs [-f] [-p] (POD | TYPE/NAME) [-c CONTAINER]'.
+POD or TYPE/NAME is a required argument for the logs command"""
 _LINE_MAX = 1 << 16
 """A longer line is printed in pieces."""
 

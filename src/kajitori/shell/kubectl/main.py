@@ -183,6 +183,8 @@ def _split(arguments: list[str]) -> tuple[str, list[str]]:
         word = arguments.pop(0)
         longer = f"{name} {_ALIASES.get(word, word) if name else word}".lstrip()
         if word.startswith("-"):
+            if not name and not word.startswith(("-n", "--namespace", "-h", "--help")):
+                raise unavailable(f"the flag {word.partition('=')[0]} before the command")
             takes_next = word in ("-n", "--namespace", "-f", "--filename", "-o", "--output", "-l", "--selector")
             others += [word, arguments.pop(0)] if takes_next and arguments else [word]
         elif any(f"{each} ".startswith(f"{longer} ") for each in COMMANDS):

@@ -54,7 +54,7 @@ def as_list(objects: list[Object], metadata: Object) -> Object:
 
 
 def _items(obj: Object) -> list[Object]:
-    return obj["items"] if obj.get("kind") == "List" else [obj]  # type: ignore[no-any-return]
+    return obj["items"] if obj.get("kind") == "List" else [obj]
 
 
 def _without_managers(obj: Object) -> Object:

@@ -32,7 +32,7 @@ def _write(value: Any, indent: int, first: str, parts: list[str]) -> None:
     """A collection that is not empty. `first` begins its first line, in place of the indentation."""
     margin, is_map = " " * indent, type(value) is dict
     for key in _ordered(tuple(value)) if is_map else range(len(value)):
-        item, head = value[key], f"{first}{_quoted(key)}:" if is_map else f"{first}-"  # type: ignore[arg-type]
+        item, head = value[key], f"{first}{_quoted(key)}:" if is_map else f"{first}-"
         first = margin
         if type(item) is str:
             parts.append(f"{head} {_scalar(item, len(head) + 1, indent + 2)}\n")

@@ -1,5 +1,6 @@
 """The description of pods, pod templates and their containers."""
 
+from typing import Any
 from urllib.parse import quote
 
 from kajitori.api.columns import cells
@@ -178,7 +179,7 @@ def _container(container: Object, status: Object | None, pod: Object) -> Lines:
 
 
 def _state(title: str, state: Object) -> Lines:
-    name, details = next(iter(state.items()), ("waiting", {}))
+    name, details = next(iter(state.items()), ("waiting", dict[str, Any]()))
     yield f"    {title}:\t{name.title()}\n"
     yield from fields({"Reason": details.get("reason")}, 3)
     if name == "terminated":
@@ -204,8 +205,9 @@ def _probe(probe: Object) -> str:
         action = f"tcp-socket {tcp.get('host', '')}:{tcp['port']}"
     else:
         action = f"grpc <pod>:{at(probe, 'grpc.port')} {at(probe, 'grpc.service', '')}"
-    times = f"delay={probe.get('initialDelaySeconds', 0)}s timeout={probe['timeoutSeconds']}s period={probe['periodSeconds']}s"
-    return f"{action} {times} successThreshold={probe['successThreshold']} failureThreshold={probe['failureThreshold']}"
+    times = {"delay": "initialDelaySeconds", "timeout": "timeoutSeconds", "period": "periodSeconds"}
+    counts = (f"{name}={probe[name]}" for name in ("successThreshold", "failureThreshold"))
+    return " ".join((action, *(f"{name}={probe.get(field, 0)}s" for name, field in times.items()), *counts))
 
 
 def _environment(container: Object, pod: Object) -> Lines:
@@ -220,7 +222,7 @@ def _environment(container: Object, pod: Object) -> Lines:
 
 
 def _variable(variable: Object, container: Object, pod: Object) -> str:
-    kind, source = next(iter(variable.get("valueFrom", {}).items()), ("", {}))
+    kind, source = next(iter(variable.get("valueFrom", {}).items()), ("", dict[str, Any]()))
     if kind == "fieldRef":
         known = {"metadata.name": name_of(pod), "metadata.namespace": namespace_of(pod)} if pod else {}
         return f"{known.get(source['fieldPath'], '')} ({source.get('apiVersion', '')}:{source['fieldPath']})"
@@ -239,14 +241,15 @@ def _variable(variable: Object, container: Object, pod: Object) -> str:
 def _volumes(spec: Object, indent: str) -> Lines:
     yield f"{indent}Volumes:\n" if "volumes" in spec else f"{indent}Volumes:\t{NONE}\n"
     for volume in spec.get("volumes", ()):
-        kind, source = next((each for each in volume.items() if each[0] != "name"), ("", {}))
+        kind, source = next((each for each in volume.items() if each[0] != "name"), ("", dict[str, Any]()))
         text, shown = _VOLUMES.get(kind, (f"{kind} (its details are not available here: use kubectl get -o yaml)", {}))
         yield f"  {indent[:1]}{volume['name']}:\n"
         yield from fields({"Type": text} | {title: source.get(*field) for title, field in shown.items()}, 2)
         if kind == "downwardAPI":
             yield "    Items:\n"
             for each in source.get("items", ()):
-                yield f"      {at(each, 'fieldRef.fieldPath') or at(each, 'resourceFieldRef.resource')} -> {each['path']}\n"
+                origin = at(each, "fieldRef.fieldPath") or at(each, "resourceFieldRef.resource")
+                yield f"      {origin} -> {each['path']}\n"
         for each in source.get("sources", ()):
             names = {"SecretName": at(each, "secret.name"), "ConfigMapName": at(each, "configMap.name")}
             optional = at(each, "secret.optional") or at(each, "configMap.optional", False)
