@@ -156,6 +156,8 @@ class Writes:
         while not attempt.settled:
             if self._raising is None or self._raising.done():
                 self._raising = asyncio.ensure_future(self._raise_fence())
+                # All who wait for it may time out first, and asyncio would then log its error.
+                self._raising.add_done_callback(lambda task: task.cancelled() or task.exception())
             try:
                 await within(self.clock, until_s - self.clock.monotonic(), asyncio.shield(self._raising))
             except TimeoutError:
