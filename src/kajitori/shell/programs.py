@@ -20,6 +20,7 @@ PROGRAMS: dict[str, Program] = {
     "k": lazy("kubectl.main", "run", "Short for kubectl"),
     "kajitori": lazy("own_commands", "run", "`kajitori why` explains what is broken, `kajitori history` what changed"),
     "help": lazy("utilities", "help_", "List the programs"),
+    "curl": lazy("curl", "run", "Show which simulated pod responds to a request"),
     "ls": lazy("utilities", "ls", "List the files"),
     "cat": lazy("utilities", "cat", "Print files"),
     "rm": lazy("utilities", "rm", "Remove files"),

@@ -44,7 +44,7 @@ async def explain_url(client: Client, url: str, namespace: str = "") -> Chain:
     routed = [each for each in entrances if each.hops[-1].reason != "NoRule"]
     paths = _paths(request, ingresses)
     is_claimed = paths or any(each.is_specific for each in entrances)
-    if not is_claimed and (backend := await _service_at(View(client), request, namespace, has_route=bool(routed))):
+    if not is_claimed and (backend := await service_at(View(client), request, namespace, has_route=bool(routed))):
         chain.hops += await service_hops(reader, backend, _FROM_A_POD)
         return chain
     if not routed and (paths or not entrances):
@@ -60,7 +60,7 @@ async def explain_url(client: Client, url: str, namespace: str = "") -> Chain:
     return chain
 
 
-async def _service_at(view: View, request: HttpRequest, own: str, *, has_route: bool) -> Backend | None:
+async def service_at(view: View, request: HttpRequest, own: str, *, has_route: bool) -> Backend | None:
     """The Service with this short name, IP address or node port."""
     host, port = request.host, request.port
     name, _, namespace = host.partition(".")

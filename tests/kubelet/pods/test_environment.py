@@ -4,9 +4,9 @@ import base64
 
 import pytest
 
+from kajitori.api.values.expansion import expand
 from kajitori.kubelet.pods.environment import ConfigProblem, container_environment, service_variables
 from kajitori.kubelet.pods.field_paths import pod_field, resource_field
-from kajitori.kubelet.probes.expansion import expand
 from kajitori.kubelet.runtime.cri_messages import container_config
 from kajitori.kubelet.runtime.interface import ContainerConfig, RuntimeFailure
 

@@ -8,9 +8,9 @@ from typing import TypeVar
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import ContainerKind
+from kajitori.api.values.expansion import expand
 from kajitori.kubelet.devices.edits import ContainerEdits
 from kajitori.kubelet.pods.resizing import note
-from kajitori.kubelet.probes.expansion import expand
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import (
     ContainerConfig,

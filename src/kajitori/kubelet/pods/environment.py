@@ -8,9 +8,9 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.values.expansion import expand
 from kajitori.kit.addresses import with_port
 from kajitori.kubelet.pods.env_files import value_in
-from kajitori.kubelet.probes.expansion import expand
 from kajitori.kubelet.secret_values import decode_secret, variable_text
 
 Lookup = Callable[[str, str], Object | None]

@@ -10,11 +10,11 @@ from enum import StrEnum
 from hashlib import sha256
 
 from kajitori.api.meta import Object
+from kajitori.api.values.expansion import expand
 from kajitori.api.values.go_durations import go_duration
 from kajitori.api.values.go_text import quoted
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, within
-from kajitori.kubelet.probes.expansion import expand
 from kajitori.kubelet.probes.http import Outcome, ProbeError, describe, probe_http, request_of, resolve_port
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeDeadline, RuntimeFailure
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from kajitori.api.values.expansion import expand, references
 from kajitori.kit.mounts import MS_BIND, is_mount, mount, unmount
-from kajitori.kubelet.probes.expansion import expand, references
 
 SUB_PATHS = "volume-subpaths"
 """The location of the bind mounts in a pod's directory."""
