@@ -30,7 +30,7 @@ JAPANESE = re.compile("[ぁ-んァ-ン]")
 
 VIEWS = {
     "/?namespace=shop": ("API server", "Store (memory", "simulated-3", "db-0", "Waiting for a node", "peak"),
-    "/?lesson=rollout": ("Step 3", "kubectl apply"),
+    "/etcd": ("This is a recording", "no embedded etcd", "Leader", "Commit index"),
     "/journey?namespace=shop&step=2": ("Admitted and validated it",),
     "/resources/pods?namespace=shop": ("ImagePullBackOff",),
     "/resources/-?namespace=shop&q=payments": ("Deployment", "Service", "ReplicaSet", "Pod"),
@@ -368,38 +368,6 @@ def test_traffic_is_explained_for_the_url_and_the_pods_in_a_form(page, cluster):
         page.get_by_label(label, exact=True).fill(value)
     press(page, "Explain")
     shows(page, "Arrives", "db-from-web")
-
-
-LESSONS = {
-    "Delete a pod": ["one has a new name"],
-    "Roll out an image": ["All pods run version 2", "Version 1 is back"],
-    "Change a ConfigMap": ["the pods keep the old value", "started with the new value"],
-    "Lose a node": ["replacements run on other nodes", "The node is ready"],
-}
-
-
-@pytest.mark.parametrize("title", LESSONS)
-def test_a_lesson_reaches_each_of_its_outcomes(page, title):
-    visit(page, "/")
-    page.get_by_role("link", name=title).click()
-    for outcome in ("Three pods are running", *LESSONS[title]):
-        press(page, "Run")
-        shows(page, outcome)
-        onward = page.locator(".outcome .primary").get_attribute("href")
-        if "version 2" in outcome:
-            follow(page, "Follow this write step by step")
-            page.go_back()
-            shows(page, outcome)
-            page.reload()
-            shows(page, outcome)
-            expect(page.get_by_role("button", name="Run", exact=True)).to_have_attribute("aria-disabled", "true")
-        if "old value" in outcome:
-            follow(page, "See the pods with the old value")
-            shows(page, "Old values are still in use in 3 pods", "GREETINGHello→Hello at")
-        visit(page, onward)
-    press(page, "Clean up")
-    shows(page, "kubectl delete namespace/kajitori-lessons", within="dialog")
-    page.keyboard.press("Escape")
 
 
 def test_a_lost_api_server_is_shown_and_the_page_recovers(page, cluster, space):

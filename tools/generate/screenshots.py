@@ -1,7 +1,8 @@
 """Take screenshots of the dashboard, on a temporary cluster with simulated nodes.
 
 ./run screenshots              the pictures of the README and the manual
-./run screenshots DIRECTORY    every view, in English with the light theme and in Japanese with the dark one
+./run screenshots DIRECTORY    every view, in English with the light theme and in Japanese with the dark one,
+                               and every lesson in both languages
 """
 
 import sys
@@ -11,6 +12,7 @@ from pathlib import Path
 from playwright.sync_api import Page
 
 from kajitori.testing.pool import Cluster, ClusterPool
+from tools.generate.lesson_screenshots import shoot_lessons
 from tools.harness.dashboard import SHOP, chromium, dashboard, signed_in
 
 DOCS = Path(__file__).parents[2] / "docs"
@@ -34,7 +36,7 @@ def views(cluster: Cluster) -> Iterator[tuple[str, str]]:
     cluster.kubectl("-n", "shop", "rollout", "status", "deployment/web")
     cart, web = (cluster.all("pod", "shop", labelSelector=f"app={app}")[-1] for app in ("cart", "web"))
     yield "overview", "/?namespace=shop"
-    yield "lesson", "/?lesson=healing"
+    yield "etcd-recording", "/etcd"
     yield "journey", "/journey?namespace=shop"
     yield "pods", "/resources/pods"
     yield "search", "/resources/-?q=web"
@@ -72,6 +74,7 @@ def main() -> None:
                 for name, url in urls.items():
                     if file := (folder / f"{name}-{language}.png" if folder else PUBLISHED.get((name, language))):
                         shoot(page, url, file)
+        shoot_lessons(browser, folder)
 
 
 if __name__ == "__main__":

@@ -46,6 +46,18 @@ def dashboard(kubeconfig: Path, *options: str) -> Iterator[Served]:
 
 
 @contextmanager
+def dashboard_with_etcd() -> Iterator[Served]:
+    """With a test cluster of its own, which three etcd members store."""
+    kajitori = [sys.executable, "-m", "kajitori"]
+    command = [*kajitori, "test", "--nodes=3", "--etcd=3", "--", *kajitori, "dashboard", "--no-browser"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield Served(process)
+        finally:
+            process.terminate()
+
+
+@contextmanager
 def chromium() -> Iterator[Browser]:
     """The browser resolves no host names, so it reaches only loopback."""
     program = shutil.which("chromium")

@@ -5,10 +5,12 @@ import { about, kindOf, namespace, outage } from "./api/cluster";
 import { signedOut } from "./api/http";
 import { useRows } from "./api/rows";
 import { useCall } from "./api/use-call";
+import { Course, CourseButton } from "./course";
 import { chooseLanguage, chooseTheme, language, theme } from "./lib/preferences";
 import { CONTEXT, here, href, navigate, segments } from "./lib/router";
 import { ICON, IS_PLAYGROUND } from "./lib/site";
 import { t } from "./lib/text";
+import { EtcdPage } from "./pages/etcd/page";
 import { HistoryPage } from "./pages/history/page";
 import { JourneyPage } from "./pages/journey/page";
 import { OverviewPage } from "./pages/overview/page";
@@ -27,6 +29,7 @@ const PAGES: { path: string; icon: IconName; title: [string, string]; view: Comp
   { path: "resources", icon: "resources", title: ["Resources", "リソース"], view: ResourcesPage },
   { path: "history", icon: "history", title: ["History", "変更履歴"], view: HistoryPage },
   { path: "why", icon: "why", title: ["Why", "原因の調査"], view: WhyPage },
+  { path: "etcd", icon: "store", title: ["etcd", "etcd"], view: EtcdPage },
 ];
 
 /** `tools` are added to the top bar, and `children` above every page. */
@@ -63,6 +66,7 @@ export function App({ tools, children }: { tools?: ComponentChildren; children?:
             </a>
           ))}
         </nav>
+        {isReady && <CourseButton />}
         {isReady && <NamespacePicker />}
         {!signedOut.value && !IS_PLAYGROUND && <Identity />}
         {tools}
@@ -79,6 +83,7 @@ export function App({ tools, children }: { tools?: ComponentChildren; children?:
           </main>
           {isReady && <Dock />}
         </div>
+        {isReady && <Course />}
       </div>
     </>
   );

@@ -278,21 +278,30 @@ class Kajitori:
         return save_snapshot(access, out)
 
     def dashboard(
-        self, access: WhyOptions, port: int, show_url: Callable[[str], None], *, browser: bool, read_only: bool
+        self,
+        access: WhyOptions,
+        port: int,
+        show_url: Callable[[str], None],
+        *,
+        browser: bool,
+        read_only: bool,
+        lessons: Sequence[Path] = (),
     ) -> None:
         from kajitori.app.commands.dashboard import serve_dashboard
 
-        serve_dashboard(access, port, show_url, browser=browser, read_only=read_only)
+        serve_dashboard(access, port, show_url, browser=browser, read_only=read_only, lessons=lessons)
 
-    def playground(self, port: int, show_url: Callable[[str], None], *, browser: bool) -> None:
+    def playground(
+        self, port: int, show_url: Callable[[str], None], *, browser: bool, lessons: Sequence[Path] = ()
+    ) -> None:
         from kajitori.app.playground.serving import serve
 
-        serve(port, show_url, browser=browser)
+        serve(port, show_url, browser=browser, lessons=lessons)
 
-    def export_playground(self, directory: Path) -> int:
+    def export_playground(self, directory: Path, lessons: Sequence[Path] = ()) -> int:
         from kajitori.app.playground.export import export
 
-        return export(directory)
+        return export(directory, lessons)
 
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation:
         from kajitori.app.commands.why import why

@@ -255,14 +255,23 @@ class Application(Protocol):
         """Returns the number of saved objects by kind."""
 
     def dashboard(
-        self, access: WhyOptions, port: int, show_url: Callable[[str], None], *, browser: bool, read_only: bool
+        self,
+        access: WhyOptions,
+        port: int,
+        show_url: Callable[[str], None],
+        *,
+        browser: bool,
+        read_only: bool,
+        lessons: Sequence[Path] = (),
     ) -> None:
         """Serves until it is stopped. `show_url` gets each sign-in URL."""
 
-    def playground(self, port: int, show_url: Callable[[str], None], *, browser: bool) -> None:
+    def playground(
+        self, port: int, show_url: Callable[[str], None], *, browser: bool, lessons: Sequence[Path] = ()
+    ) -> None:
         """Serves until it is stopped."""
 
-    def export_playground(self, directory: Path) -> int:
+    def export_playground(self, directory: Path, lessons: Sequence[Path] = ()) -> int:
         """Returns the size of the site in bytes."""
 
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation: ...

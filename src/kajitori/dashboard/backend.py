@@ -14,6 +14,7 @@ from kajitori.api.yaml_documents import YamlError
 from kajitori.client.interface import Disconnected
 from kajitori.dashboard.calls import READS, WRITES
 from kajitori.dashboard.cluster import Cluster, problem_of
+from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.usage import Usage
 from kajitori.history.reading import NoJournal
@@ -40,7 +41,8 @@ def problem_from(error: Exception) -> Object:
 class Backend:
     """A cluster with the state that its tabs share."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, course: Course | None = None) -> None:
+        self._calls = {**READS, **WRITES, **(course or Course()).calls}
         self._cluster, self.usage = cluster, Usage(cluster)
         self._tabs = 0
         self._sampler: asyncio.Task[None] | None = None
@@ -49,7 +51,7 @@ class Backend:
         """Raises one of `ERRORS`."""
         if name == "usage":
             return await self.usage.series(params)
-        if (call := READS.get(name) or WRITES.get(name)) is None:
+        if (call := self._calls.get(name)) is None:
             raise NotFound(f"there is no call {name!r}")
         return await call(self._cluster, params)
 

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Mapping
 
 from kajitori.api.meta import Object
-from kajitori.dashboard import capacity, components, editing, findings, journal, objects, permissions, search
+from kajitori.dashboard import capacity, components, editing, etcd, findings, journal, objects, permissions, search
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params
 from kajitori.why.connections import explain_connection
@@ -48,6 +48,8 @@ READS: Mapping[str, Call] = {
     "moment": journal.moment,
     "pastObject": journal.past_object,
     "configMapUses": journal.config_map_uses,
+    "etcd": etcd.members,
+    "etcdRecording": etcd.recording,
 }
-WRITES: Mapping[str, Call] = {"preview": editing.preview, "save": editing.save}
+WRITES: Mapping[str, Call] = {"preview": editing.preview, "save": editing.save, "controlEtcd": etcd.control}
 """`--read-only` rejects these."""

@@ -7,13 +7,14 @@ from kajitori.api.errors import NotFound
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError
 from kajitori.dashboard.backend import Backend
+from kajitori.dashboard.course import Course
 from kajitori.dashboard.remote import RemoteCluster
 
 
 class Context(Backend):
-    def __init__(self, name: str, cluster: RemoteCluster) -> None:
-        super().__init__(cluster)
-        self.name, self.cluster = name, cluster
+    def __init__(self, name: str, cluster: RemoteCluster, course: Course | None = None) -> None:
+        super().__init__(cluster, course)
+        self.name, self.cluster, self.course = name, cluster, course
 
 
 class Contexts:
@@ -37,7 +38,8 @@ class Contexts:
             async with self._opening:
                 try:
                     if name not in self._opened:
-                        self._opened[name] = Context(name, await asyncio.to_thread(self._others[name]))
+                        cluster = await asyncio.to_thread(self._others[name])
+                        self._opened[name] = Context(name, cluster, self.first.course)
                 except (KubeconfigError, ValueError) as error:
                     raise Disconnected(str(error)) from error
         return self._opened[name or self.first.name]

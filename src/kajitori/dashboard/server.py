@@ -23,7 +23,7 @@ import orjson
 
 from kajitori.api.errors import BadRequest, Forbidden, NotFound
 from kajitori.api.meta import Object
-from kajitori.dashboard import commands, kubectl, live_socket, terminal
+from kajitori.dashboard import commands, course, kubectl, live_socket, terminal
 from kajitori.dashboard.assets import Assets
 from kajitori.dashboard.backend import ERRORS, problem_from
 from kajitori.dashboard.calls import WRITES
@@ -122,7 +122,9 @@ class Dashboard:
             return _json({"token": guard.exchange(code)})
         guard.check_token(request)
         name = request.path.removeprefix("/call/")
-        if self._settings.read_only and (name in WRITES or request.path in ("/kubectl", "/terminal")):
+        if self._settings.read_only and (
+            name in (*WRITES, *course.WRITES) or request.path in ("/kubectl", "/terminal")
+        ):
             raise Forbidden("the dashboard was started with --read-only")
         if route == ("POST", "/call/contexts"):  # also for a tab whose own context cannot be used
             await self._params(request, reader)

@@ -120,7 +120,7 @@ def read_rules(config_map: Object | None) -> tuple[Rule, ...]:
         return ()
     if len(documents) > 1 or not isinstance(documents[0], dict):
         raise BadConfiguration(f"{_PLACE}: must be a mapping with the list `pods`, in one document")
-    return tuple(map(_rule, Section(_PLACE, "", documents[0]).only("pods").sections("pods")))
+    return tuple(map(rule_of, Section(_PLACE, "", documents[0]).only("pods").sections("pods")))
 
 
 def ignored(config_map: Object, rules: Sequence[Rule], *, in_test_cluster: bool) -> Iterator[str]:
@@ -146,7 +146,7 @@ def _other_keys(config_map: Object) -> list[str]:
     return [*(key for key in config_map.get("data") or () if key != KEY), *(config_map.get("binaryData") or ())]
 
 
-def _rule(section: Section) -> Rule:
+def rule_of(section: Section) -> Rule:
     section.only(*FIELDS)
     ends = any(map(section.has, ("runsFor", "exitCode", "reason")))
     reason = _reason(section, "reason")

@@ -1,4 +1,5 @@
 /** The documents that the dashboard's server sends. */
+import type { CourseCalls } from "./course-types";
 
 export type Health = "ok" | "done" | "waiting" | "bad" | "";
 
@@ -288,7 +289,7 @@ export interface ChangeQuery {
 type Nothing = Record<string, never>;
 
 /** The parameters and the result of each call in `kajitori/dashboard/calls.py`. */
-export interface Calls {
+export interface Calls extends CourseCalls {
   about: [Nothing, About];
   contexts: [Nothing, { names: string[]; first: string }];
   search: [

@@ -19,9 +19,11 @@ interface Props {
   text: string;
   /** Without it, the text cannot be edited. */
   onChange?: (text: string) => void;
+  /** For a text that is not YAML. */
+  plain?: boolean;
 }
 
-export default function CodeEditor({ label, text, onChange }: Props) {
+export default function CodeEditor({ label, text, onChange, plain }: Props) {
   const parent = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
   useLayoutEffect(() => {
@@ -35,13 +37,13 @@ export default function CodeEditor({ label, text, onChange }: Props) {
       onChange ? history() : [],
       lineNumbers(),
       highlightSpecialChars(),
-      yaml(),
+      plain ? [] : yaml(),
       syntaxHighlighting(COLOURS),
     ];
     const created = new EditorView({ parent: parent.current ?? undefined, doc: view.current?.state.doc, extensions });
     view.current = created;
     return () => created.destroy();
-  }, [label, onChange]);
+  }, [label, onChange, plain]);
   useLayoutEffect(() => {
     const shown = view.current?.state.doc.toString() ?? "";
     if (shown !== text) view.current?.dispatch({ changes: { from: 0, to: shown.length, insert: text } });

@@ -5,9 +5,10 @@ import os
 import socket
 import threading
 import webbrowser
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.app.commands.why import kubeconfig_files
@@ -22,8 +23,11 @@ from kajitori.client.kubeconfig import (
     current_context,
     read_user_kubeconfig,
 )
+from kajitori.configuration.section import BadConfiguration
+from kajitori.course.catalogue import lesson_files, read_lessons
 from kajitori.dashboard.components import ping
 from kajitori.dashboard.contexts import Context, Contexts
+from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.remote import RemoteCluster
 from kajitori.dashboard.server import Dashboard, Settings
@@ -36,7 +40,13 @@ _ADDRESS = "127.0.0.1"
 
 
 def serve_dashboard(
-    options: WhyOptions, port: int, show_url: Callable[[str], None], *, browser: bool, read_only: bool
+    options: WhyOptions,
+    port: int,
+    show_url: Callable[[str], None],
+    *,
+    browser: bool,
+    read_only: bool,
+    lessons: Sequence[Path] = (),
 ) -> None:
     """Returns after SIGINT or SIGTERM. Raises CommandError."""
     files = kubeconfig_files(options)
@@ -51,8 +61,8 @@ def serve_dashboard(
     try:
         first = options.context or current_context(files)
         others = {} if options.context else {each: partial(connect, each) for each in context_names(files)}
-        contexts = Contexts(Context(first, connect(first)), others)
-    except (KubeconfigError, ValueError) as error:
+        contexts = Contexts(Context(first, connect(first), Course(read_lessons(lesson_files(lessons)))), others)
+    except (KubeconfigError, BadConfiguration, ValueError) as error:
         raise CommandError(str(error)) from error
     settings = Settings(
         kubeconfigs=tuple(files),

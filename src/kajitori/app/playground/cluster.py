@@ -19,7 +19,9 @@ from kajitori.controllers.catalogue import chosen
 from kajitori.controllers.names import Choice
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
+from kajitori.course.scoring import LearnerScore
 from kajitori.kit.clock import Clock
+from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
@@ -37,6 +39,7 @@ class Playground:
 
     server: ApiServer
     scheduler: Scheduler
+    scoring: LearnerScore
     components: list[asyncio.Task[None]]
 
 
@@ -53,7 +56,8 @@ async def running(storage: Storage, journal: Path, clock: Clock) -> AsyncIterato
     await guard.start()
     manager, binder, kubelets = (LocalClient(server, component=n) for n in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR))
     loops = ControllerManager(manager, clock, chosen(Choice()), settings=Settings(root_ca_pem=_NO_CA))
-    scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(binder, clock, NAME))
+    profile = Profile().with_plugins(scoring := LearnerScore())
+    scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(binder, clock, NAME), profile=profile)
     simulated = SimConfig(nodes=shapes_of(NODES), workers=1, in_test_cluster=True)
     nodes = SimulatedNodes(simulated, kubelets, loops.cache, clock)
     components = [asyncio.create_task(each.run()) for each in (loops, scheduler, nodes)]
@@ -63,7 +67,7 @@ async def running(storage: Storage, journal: Path, clock: Clock) -> AsyncIterato
                 if each.done():
                     each.result()
             await clock.sleep(0.02)
-        yield Playground(server, scheduler, components)
+        yield Playground(server, scheduler, scoring, components)
     finally:
         for each in components:
             each.cancel()

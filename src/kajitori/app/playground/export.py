@@ -3,6 +3,7 @@
     index.html        the page for all views, which the URL's fragment selects
     runtime-HASH/     Pyodide and the libraries; they stay in a browser's cache when Kajitori changes
     static-HASH/      the dashboard and Kajitori
+    lessons/          a teacher's lessons, and `index.txt` with their file names
     licenses.txt
 
 A plain file server compresses nothing and knows few media types, so the large files are gzip named `.bin`.
@@ -16,6 +17,7 @@ import re
 import shutil
 import tarfile
 import zipfile
+from collections.abc import Sequence
 from importlib import metadata
 from pathlib import Path
 
@@ -26,6 +28,8 @@ from kajitori.app.playground.bytecode import compiled
 from kajitori.app.playground.contents import Files, of_npm_package, unzipped, used
 from kajitori.app.playground.downloads import APSW, NUMPY, PYODIDE, PYTHON, RE2JS, fetched
 from kajitori.cli.interface import CommandError
+from kajitori.configuration.section import BadConfiguration
+from kajitori.course.catalogue import lesson_files, read_lessons
 from kajitori.dashboard.assets import STATIC
 from kajitori.kit.files import replace_file
 
@@ -42,15 +46,18 @@ POLICY = (
     "trusted-types worker",
 )
 """The worker starts from a blob, so that this applies to it too. A static page has no nonce for the editor's styles."""
+LESSON_INDEX = "lessons/index.txt"
 _FOLDER = re.compile(r"(runtime|static)-[0-9a-f]{12}")
 _LICENCE = re.compile(r"(^|/)[^/]*(LICEN[CS]E|NOTICE)[^/]*$")
 
 
-def export(directory: Path) -> int:
-    """Returns the size of the site. Raises CommandError."""
+def export(directory: Path, lessons: Sequence[Path] = ()) -> int:
+    """Returns the size of the site. Without `lessons`, those of an earlier export stay. Raises CommandError."""
     try:
         _check_destination(directory)
-        files = site()
+        files = site(lessons)
+        if not lessons and (directory / LESSON_INDEX).exists():
+            del files[LESSON_INDEX]
         # A visitor gets the old page or the new one: it is written last, and the old one's files go after that.
         for name, content in files.items():
             (directory / name).parent.mkdir(parents=True, exist_ok=True)
@@ -70,8 +77,19 @@ def _check_destination(directory: Path) -> None:
         raise CommandError(f"{directory} has other files, such as {min(names)}: choose a new or empty directory")
 
 
-def site() -> Files:
+def _lessons(paths: Sequence[Path]) -> Files:
+    try:
+        texts = dict(lesson_files(paths))
+        files = {f"{each.name}.yaml": texts[each.file] for each in read_lessons(texts.items())}
+    except BadConfiguration as error:
+        raise CommandError(str(error)) from error
+    index = "".join(f"{line}\n" for line in ("# The lessons in this directory, one file name on each line.", *files))
+    return {f"lessons/{name}": text.encode() for name, text in files.items()} | {LESSON_INDEX: index.encode()}
+
+
+def site(lessons: Sequence[Path] = ()) -> Files:
     """All files by their paths, with `index.html` last. Raises CommandError and OSError."""
+    taught = _lessons(lessons)
     pyodide, re2js = of_npm_package(fetched(PYODIDE)), of_npm_package(fetched(RE2JS))
     wheels = unzipped(fetched(NUMPY)) | unzipped(fetched(APSW))
     stdlib = compiled(used(unzipped(pyodide["python_stdlib.zip"])), "Python", pyodide)
@@ -101,7 +119,7 @@ def site() -> Files:
     page = _template("index.html").format(
         manifest=html.escape(orjson.dumps(manifest).decode()), policy="; ".join(POLICY), static=static_folder
     )
-    return files | {"licenses.txt": _licences(licences), "index.html": page.encode()}
+    return files | taught | {"licenses.txt": _licences(licences), "index.html": page.encode()}
 
 
 def _template(name: str) -> str:

@@ -4,10 +4,10 @@ import asyncio
 import socket
 import threading
 import webbrowser
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from http import HTTPStatus
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 
 from kajitori.app.commands.dashboard import listen
 from kajitori.app.playground.contents import Files
@@ -25,11 +25,11 @@ from kajitori.kit.system.console import has_desktop
 _HEADERS = {"X-Content-Type-Options": "nosniff", "X-Frame-Options": "DENY", "Cache-Control": "no-cache"}
 
 
-def serve(port: int, show_url: Callable[[str], None], *, browser: bool) -> None:
+def serve(port: int, show_url: Callable[[str], None], *, browser: bool, lessons: Sequence[Path] = ()) -> None:
     """Returns after SIGINT or SIGTERM. Raises CommandError."""
     with listen(port) as listener:
         try:
-            files = site()
+            files = site(lessons)
         except OSError as error:
             raise CommandError(f"cannot build the playground: {error}") from error
         event_loop.run(_serve(files, listener, show_url, browser and has_desktop()))

@@ -25,6 +25,7 @@ from kajitori.dashboard import commands
 from kajitori.dashboard.backend import Backend, problem_from
 from kajitori.dashboard.cluster import USER_AGENT, Cluster, problem_of
 from kajitori.dashboard.components import identity
+from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.session import Session
 from kajitori.kit.clock import SystemClock
@@ -72,7 +73,8 @@ class Worker:
         try:
             async with running(self._storage, self._journal, clock) as self._playground:
                 self._cluster = Cluster(ServerWire(self._playground.server, ADMIN, USER_AGENT), clock)
-                self._backend = Backend(self._cluster)
+                self._course = Course(scoring=self._playground.scoring)
+                self._backend = Backend(self._cluster, self._course)
                 self._outbox.append({"ready": True})
                 with self._backend.tab():
                     session = Session(self._cluster, self._send_live).run(self._live_messages())
@@ -123,6 +125,8 @@ class Worker:
         if name == "about":
             place = {"context": CONTEXT, "kubeconfig": "", "as": "", "server": "", "namespace": "default"}
             return place | await identity(self._cluster) | {"readOnly": False}
+        if name == "siteLessons":
+            return self._course.replace_own(zip(map(Path, params.texts("names")), params.texts("texts"), strict=True))
         return await self._backend.call(name, params)
 
     def _stream(self, name: str, params: Params) -> AsyncGenerator[Object]:

@@ -7,12 +7,13 @@ from click.core import ParameterSource
 
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application, WhyOptions
-from kajitori.cli.options.shared import data_dir_option, user_kubeconfig_options
+from kajitori.cli.options.shared import data_dir_option, lessons_option, user_kubeconfig_options
 
 _EXAMPLES = (
     "kajitori dashboard                                   # open the dashboard in a browser",
     "kajitori dashboard --context production --read-only  # look, but change nothing",
     "kajitori test --nodes 3 -- kajitori dashboard        # a temporary cluster for the lessons (no root)",
+    "kajitori test --etcd 3 -- kajitori dashboard         # one with three etcd members, for the lesson on Raft",
 )
 
 
@@ -22,6 +23,7 @@ _EXAMPLES = (
 )
 @click.option("--no-browser", is_flag=True, help="Only print the URL.")
 @click.option("--read-only", is_flag=True, help="Reject all changes, terminals and port forwarding.")
+@lessons_option
 @user_kubeconfig_options
 @data_dir_option
 @click.pass_context
@@ -31,6 +33,7 @@ def dashboard(
     port: int,
     no_browser: bool,
     read_only: bool,
+    lessons: tuple[Path, ...],
     kubeconfig: Path | None,
     context_name: str,
     user: str,
@@ -44,4 +47,4 @@ def dashboard(
     application: Application = context.obj
     is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
     access = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, "")
-    application.dashboard(access, port, click.echo, browser=not no_browser, read_only=read_only)
+    application.dashboard(access, port, click.echo, browser=not no_browser, read_only=read_only, lessons=lessons)

@@ -84,3 +84,12 @@ def user_kubeconfig_options(command: Callable[..., None]) -> Callable[..., None]
     context = click.option("--context", "context_name", default="", metavar="NAME", help="Context of the kubeconfig.")
     user = click.option("--as", "user", default="", metavar="USER", help="User to impersonate.")
     return kubeconfig(context(user(command)))
+
+
+lessons_option = click.option(
+    "--lessons",
+    multiple=True,
+    type=click.Path(exists=True, path_type=Path),
+    metavar="FILE|DIR",
+    help="Add a lesson, or all lessons in a directory. Repeatable.",
+)

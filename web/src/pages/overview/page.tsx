@@ -11,7 +11,6 @@ import { HealthBadge } from "../../ui/health";
 import { Card, PageHeader } from "../../ui/layout";
 import { Await } from "../../ui/status";
 import { ControlPlane } from "./control-plane";
-import { Lessons } from "./lessons";
 import { Nodes } from "./nodes";
 
 const RECENT = 60;
@@ -38,7 +37,6 @@ export function OverviewPage() {
           <Kinds />
         </div>
         <div class="stack">
-          <Lessons />
           <Activity recent={recent} />
           <UsageCard of={{}} />
         </div>

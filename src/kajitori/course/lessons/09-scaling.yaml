@@ -1,0 +1,137 @@
+apiVersion: course.kajitori.io/v1
+kind: Lesson
+name: scaling
+title: {en: Scaling and autoscaling, ja: スケーリングとオートスケーリング}
+summary: {en: Follow a load that you control, ja: 負荷に合わせてPodを増減する}
+setup:
+- apiVersion: apps/v1
+  kind: Deployment
+  metadata: {name: web}
+  spec:
+    replicas: 1
+    selector: {matchLabels: {app: web}}
+    template:
+      metadata:
+        labels: {app: web}
+      spec:
+        containers:
+        - name: web
+          image: web:1
+          ports: [{containerPort: 8080}]
+          resources: {requests: {cpu: 200m}}
+- apiVersion: v1
+  kind: Service
+  metadata: {name: web}
+  spec:
+    selector: {app: web}
+    ports: [{port: 80, targetPort: 8080}]
+pods:
+- {readyAfter: 2s, memory: 48Mi}
+steps:
+- title: {en: Raise the load, ja: 負荷をかける}
+  explanation:
+    en: |
+      One pod serves the Service `web`. It requests `200m` of CPU, a fifth of a core.
+
+      The load is simulated: the ready pods share the requests evenly, and each request costs 5 ms of CPU time. The metrics API reports that usage as it would a real one.
+    ja: |
+      Service `web`へのリクエストを、1つのPodが処理しています。このPodのCPU要求量は`200m`（0.2コア）です。
+
+      負荷は模擬的なものです。ReadyなPodがリクエストを均等に分担し、1件あたり5ミリ秒のCPU時間を使います。この使用量は、本物と同じようにメトリクスAPIから取得できます。
+  task:
+    en: Move the slider to 100 requests per second, and look at `kubectl top pods`.
+    ja: スライダーを毎秒100リクエストまで動かして、`kubectl top pods`を確認しましょう。
+  hint:
+    en: The slider sets the annotation `kajitori.dev/simulated-load` of the Service.
+    ja: スライダーは、Serviceのアノテーション`kajitori.dev/simulated-load`を設定しています。
+  load: web
+  checks:
+  - text: {en: The load is 100 or more, ja: 負荷が毎秒100リクエスト以上になっている}
+    expression: int(services.web.metadata.annotations["kajitori.dev/simulated-load"]) >= 100
+  solution: kubectl annotate service web kajitori.dev/simulated-load=100 --overwrite
+  outcome:
+    en: The pod uses far more than it has requested. On a busy node, its responses would become slow.
+    ja: Podは、要求量を大きく超えるCPUを使っています。ノードが混み合えば、応答が遅くなってしまいます。
+- title: {en: Scale by hand, ja: 手動でスケールする}
+  explanation:
+    en: "**Horizontal scaling** adds pods, instead of making one pod larger."
+    ja: 1つのPodを大きくするのではなく、Podの数を増やすことを**水平スケーリング**と呼びます。
+  task:
+    en: Scale the Deployment `web` to 2 replicas, and watch the usage of each pod.
+    ja: Deployment `web`のレプリカ数を2にして、Podごとの使用量の変化を見てみましょう。
+  hint:
+    en: "`kubectl scale deployment web` takes `--replicas`."
+    ja: "`kubectl scale deployment web`に、`--replicas`を指定します。"
+  load: web
+  checks:
+  - text: {en: At least 2 pods are ready, ja: 2つ以上のPodがReadyになっている}
+    expression: size(readyPods) >= 2
+  solution: kubectl scale deployment web --replicas=2
+  outcome:
+    en: Two pods halve the usage of each. But nobody wants to watch the load all day.
+    ja: Podが2つになると、1つあたりの使用量は半分になります。とはいえ、負荷を一日中見張っているわけにはいきません。
+- title: {en: Scale automatically, ja: 自動でスケールする}
+  explanation:
+    en: |
+      A **HorizontalPodAutoscaler** (HPA) sets the replicas for you. Every 15 seconds, it computes: current replicas × current usage ÷ target usage, rounded up. The usage is a percentage of the request.
+    ja: |
+      **HorizontalPodAutoscaler**（HPA）は、レプリカ数を自動で調整します。15秒ごとに「現在のレプリカ数 × 現在の使用率 ÷ 目標の使用率」を計算し、切り上げます。使用率は、要求量に対する割合です。
+  task:
+    en: Create an HPA for `web` with a target of 50% CPU and 1 to 10 replicas. Keep the load at 100 or more.
+    ja: 目標CPU使用率50%、レプリカ数1〜10で、`web`のHPAを作成しましょう。負荷は100以上のままにしてください。
+  hint:
+    en: "`kubectl autoscale deployment web` takes `--cpu=50%`, `--min` and `--max`. Follow it with `kubectl get hpa -w`."
+    ja: "`kubectl autoscale deployment web`に、`--cpu=50%`、`--min`、`--max`を指定します。経過は`kubectl get hpa -w`で確認できます。"
+  load: web
+  checks:
+  - text: {en: "The HPA `web` exists", ja: "HPA `web`が存在する"}
+    expression: '"web" in horizontalpodautoscalers'
+  - text: {en: It has scaled to 5 pods or more, ja: HPAがPodを5つ以上に増やした}
+    expression: horizontalpodautoscalers.web.status.desiredReplicas >= 5 && size(readyPods) >= 5
+  solution: kubectl autoscale deployment web --cpu=50% --min=1 --max=10
+  outcome:
+    en: 100 requests per second need `500m`. At 50% of `200m` each, that makes five pods. Try a higher load.
+    ja: 毎秒100リクエストには`500m`が必要です。1つのPodが`200m`の50%を受け持つので、Podは5つになります。負荷をさらに上げて試してみましょう。
+- title: {en: Scale down, ja: スケールダウンする}
+  explanation:
+    en: So that the number of pods does not flap, an HPA scales down only after the load has been low for 5 minutes. This is its **stabilization window**.
+    ja: Podの数が頻繁に上下しないよう、HPAは負荷の低い状態が5分間続いてからPodを減らします。この期間を**安定化ウィンドウ**と呼びます。
+  task:
+    en: Lower the load to 20 or less. To avoid the wait, run `kubectl apply -f hpa.yaml`, which shortens the window to 10 seconds.
+    ja: 負荷を20以下に下げましょう。`kubectl apply -f hpa.yaml`で安定化ウィンドウを10秒に縮めると、5分待たずに済みます。
+  hint:
+    en: It takes up to half a minute. `kubectl describe hpa web` shows the reasons for each decision.
+    ja: 30秒ほどかかります。判断の理由は、`kubectl describe hpa web`で確認できます。
+  files:
+    hpa.yaml: |
+      apiVersion: autoscaling/v2
+      kind: HorizontalPodAutoscaler
+      metadata:
+        name: web
+      spec:
+        scaleTargetRef:
+          apiVersion: apps/v1
+          kind: Deployment
+          name: web
+        minReplicas: 1
+        maxReplicas: 10
+        metrics:
+        - type: Resource
+          resource:
+            name: cpu
+            target:
+              type: Utilization
+              averageUtilization: 50
+        behavior:
+          scaleDown:
+            stabilizationWindowSeconds: 10
+  load: web
+  checks:
+  - text: {en: The HPA has scaled to one pod, ja: HPAがPodを1つに減らした}
+    expression: horizontalpodautoscalers.web.status.desiredReplicas == 1 && size(readyPods) == 1
+  solution: |
+    kubectl annotate service web kajitori.dev/simulated-load=20 --overwrite
+    kubectl apply -f hpa.yaml
+  outcome:
+    en: The HPA changed only `replicas`. The Deployment, the ReplicaSet, the scheduler and the Service did the rest, each on its own.
+    ja: HPAが変更したのは`replicas`だけです。残りの処理は、Deployment、ReplicaSet、スケジューラー、Serviceが、それぞれ独立に行いました。

@@ -1,0 +1,189 @@
+apiVersion: course.kajitori.io/v1
+kind: Lesson
+name: application
+title: {en: A JavaScript application, ja: JavaScriptアプリケーション}
+summary: {en: With its database outside the cluster, ja: データベースはクラスターの外に置く}
+pods:
+- {image: "notes-web:1", readyAfter: 1s, logs: "notes listens on 8080\n"}
+steps:
+- title: {en: Deploy the application, ja: アプリケーションをデプロイする}
+  explanation:
+    en: |
+      Notes is a Node.js server that keeps its data in PostgreSQL. It stores nothing itself (it is **stateless**), so its pods can be replaced at any time.
+
+      ```
+      // reads PGHOST and PGPASSWORD
+      const pool = new Pool();
+      await pool.query("SELECT ...");
+      ```
+
+      The server and the database are simulated here. `examples/notes` in Kajitori's repository runs them in real containers.
+    ja: |
+      Notesは、データをPostgreSQLに保存するNode.jsのサーバーです。自身はデータを持たない（**ステートレス**な）ので、Podはいつ入れ替えても問題ありません。
+
+      ```
+      // PGHOSTとPGPASSWORDを読み込む
+      const pool = new Pool();
+      await pool.query("SELECT ...");
+      ```
+
+      ここでのサーバーとデータベースは模擬的なものです。Kajitoriのリポジトリの`examples/notes`では、本物のコンテナで動かせます。
+  task:
+    en: "`notes.yaml` takes the password from a **Secret**. Find its name and key, create it with any password, and apply the file."
+    ja: "`notes.yaml`は、パスワードを**Secret**から読み込みます。Secretの名前とキーを確認して任意のパスワードで作成し、ファイルを適用しましょう。"
+  hint:
+    en: Look for `secretKeyRef`. `kubectl create secret generic NAME` takes `--from-literal=KEY=VALUE`.
+    ja: "`secretKeyRef`を探してください。Secretは、`kubectl create secret generic 名前`に`--from-literal=キー=値`を指定して作成します。"
+  files:
+    notes.yaml: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata:
+        name: web
+      spec:
+        replicas: 3
+        selector:
+          matchLabels:
+            app: web
+        template:
+          metadata:
+            labels:
+              app: web
+            annotations:
+              kajitori.dev/simulated-response: Notes
+              kajitori.dev/simulated-dependency: $(PGHOST):5432
+              kajitori.dev/simulated-outside: 192.0.2.10:5432, 192.0.2.20:5432
+          spec:
+            containers:
+            - name: web
+              image: notes-web:1
+              ports:
+              - containerPort: 8080
+              env:
+              - name: PGHOST
+                value: database
+              - name: PGPASSWORD
+                valueFrom:
+                  secretKeyRef:
+                    name: notes-database
+                    key: password
+      ---
+      apiVersion: v1
+      kind: Service
+      metadata:
+        name: web
+      spec:
+        selector:
+          app: web
+        ports:
+        - port: 80
+          targetPort: 8080
+  checks:
+  - text: {en: "`web` has 3 ready pods", ja: "`web`の3つのPodがReadyになっている"}
+    expression: deployments.web.status.readyReplicas == 3
+  solution: |
+    kubectl create secret generic notes-database --from-literal=password=steering
+    kubectl apply -f notes.yaml
+  outcome:
+    en: The pods run, but `curl web` shows that they cannot find the host `database`.
+    ja: Podは起動しましたが、`curl web`を実行すると、ホスト`database`が見つからないことがわかります。
+- title: {en: Connect the database, ja: データベースに接続する}
+  explanation:
+    en: |
+      Data has to outlive pods and clusters, so databases often run outside, for example as a managed service. A Service **without a selector** gives such a server a name in the cluster. You then write its EndpointSlice yourself.
+    ja: |
+      データはPodやクラスターがなくなっても残す必要があるため、データベースはマネージドサービスなど、クラスターの外で動かすことがよくあります。**セレクターのない**Serviceを使うと、外部のサーバーにクラスター内の名前を付けられます。この場合、EndpointSliceは自分で作成します。
+  task:
+    en: The database listens at `192.0.2.10`, port 5432. Put the address into `database.yaml`, and apply it.
+    ja: データベースは`192.0.2.10`のポート5432で待ち受けています。`database.yaml`にこのアドレスを記入して、適用しましょう。
+  hint:
+    en: Replace `ADDRESS` in the last line.
+    ja: 最後の行の`ADDRESS`を書き換えます。
+  files:
+    database.yaml: |
+      apiVersion: v1
+      kind: Service
+      metadata:
+        name: database
+      spec:
+        ports:
+        - name: postgres
+          port: 5432
+      ---
+      apiVersion: discovery.k8s.io/v1
+      kind: EndpointSlice
+      metadata:
+        name: database-outside
+        labels:
+          kubernetes.io/service-name: database
+      addressType: IPv4
+      ports:
+      - name: postgres
+        port: 5432
+      endpoints:
+      - addresses: [ADDRESS]
+  traffic: http://web
+  checks:
+  - text: {en: The pods reach the database, ja: Podがデータベースに接続できる}
+    url: http://web
+    expression: responses.all(r, r.status == 200 && r.body.contains("192.0.2.10:5432"))
+  solution: |
+    kubectl apply -f - <<EOF
+    apiVersion: v1
+    kind: Service
+    metadata:
+      name: database
+    spec:
+      ports:
+      - name: postgres
+        port: 5432
+    ---
+    apiVersion: discovery.k8s.io/v1
+    kind: EndpointSlice
+    metadata:
+      name: database-outside
+      labels:
+        kubernetes.io/service-name: database
+    addressType: IPv4
+    ports:
+    - name: postgres
+      port: 5432
+    endpoints:
+    - addresses: [192.0.2.10]
+    EOF
+  outcome:
+    en: The application knows only the name `database`. It does not notice whether that is inside or outside the cluster.
+    ja: アプリケーションが知っているのは、`database`という名前だけです。接続先がクラスターの中か外かを意識する必要はありません。
+- title: {en: Publish it, ja: 公開する}
+  task:
+    en: Create an Ingress that leads `notes.localhost` to port 80 of the Service `web`.
+    ja: "`notes.localhost`へのリクエストをService `web`のポート80へ転送する、Ingressを作成しましょう。"
+  hint:
+    en: "`kubectl create ingress NAME` takes `--rule='HOST/*=SERVICE:PORT'`."
+    ja: "`kubectl create ingress 名前`に、`--rule='ホスト名/*=Service名:ポート'`を指定します。"
+  traffic: http://notes.localhost/
+  checks:
+  - text: {en: "`notes.localhost` responds", ja: "`notes.localhost`が応答する"}
+    url: http://notes.localhost/
+    expression: responses.all(r, r.status == 200)
+  solution: kubectl create ingress notes --rule='notes.localhost/*=web:80'
+  outcome:
+    en: "A request now takes the whole path: Ingress, Service `web`, a pod, Service `database`, and the server outside."
+    ja: これで、Ingress → Service `web` → Pod → Service `database` → 外部のサーバー、という経路がすべてつながりました。
+- title: {en: Move the database, ja: データベースを移行する}
+  task:
+    en: The database has been copied to a new server, `192.0.2.20`. Switch to it without changing the Deployment.
+    ja: データベースを新しいサーバー`192.0.2.20`に複製しました。Deploymentを変更せずに、接続先を切り替えましょう。
+  hint:
+    en: Only the EndpointSlice has the address.
+    ja: アドレスが書かれているのは、EndpointSliceだけです。
+  traffic: http://notes.localhost/
+  checks:
+  - text: {en: "`database` leads to the new server", ja: "`database`の接続先が新しいサーバーになっている"}
+    url: http://notes.localhost/
+    expression: responses.all(r, r.status == 200 && r.body.contains("database:5432 is 192.0.2.20:5432"))
+  solution: |
+    kubectl patch endpointslice database-outside --type=merge -p '{"endpoints": [{"addresses": ["192.0.2.20"]}]}'
+  outcome:
+    en: No pod was restarted, and new connections go to the new server. For a database with a DNS name, use a Service of the type `ExternalName`.
+    ja: Podを再起動しなくても、新しい接続は新しいサーバーに向かいます。データベースをDNS名で指定する場合は、タイプが`ExternalName`のServiceを使います。

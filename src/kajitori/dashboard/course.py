@@ -1,0 +1,152 @@
+"""The calls of the lesson panel."""
+
+import random
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from kajitori.api.errors import BadRequest, Forbidden, NotFound, ServiceUnavailable
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, is_deleting, name_of
+from kajitori.api.objects.pods import pod_requests
+from kajitori.api.values import quantity
+from kajitori.course import classroom
+from kajitori.course.catalogue import read_lessons, with_built_in
+from kajitori.course.checks import check_step
+from kajitori.course.lesson import Lesson
+from kajitori.dashboard.calls import Call
+from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.params import Params, Target
+from kajitori.sim.load import LOAD, load_of
+from kajitori.traffic.routing import destination
+
+if TYPE_CHECKING:
+    from kajitori.course.scoring import LearnerScore
+
+REQUESTS_MAX = 100
+WRITES = ("startLesson", "endLesson", "installScoring", "setLoad")
+"""`--read-only` rejects these."""
+
+
+class Course:
+    """`own` are a teacher's lessons. Only the playground has `scoring`."""
+
+    def __init__(self, own: Sequence[Lesson] = (), scoring: "LearnerScore | None" = None) -> None:
+        self._own, self._scoring = own, scoring
+        self.calls: Mapping[str, Call] = {
+            "lessons": self._lessons,
+            "lesson": self._lesson,
+            "startLesson": self._start,
+            "endLesson": self._end,
+            "checkStep": self._check,
+            "scoring": self._scoring_state,
+            "installScoring": self._install_scoring,
+            "traffic": _traffic,
+            "load": _load,
+            "setLoad": _set_load,
+        }
+
+    def replace_own(self, files: Iterable[tuple[Path, str]]) -> list[str]:
+        """For a site, whose learners should still get the other lessons if one is invalid. Returns the errors."""
+        problems: list[str] = []
+        self._own = read_lessons(files, problems)
+        return problems
+
+    def _named(self, params: Params) -> Lesson:
+        name = params.text("lesson")
+        if found := next((each for each in with_built_in(self._own) if each.name == name), None):
+            return found
+        raise NotFound(f"there is no lesson {name!r}")
+
+    async def _lessons(self, _cluster: Cluster, _params: Params) -> list[Object]:
+        return [{"name": each.name, "title": each.title, "summary": each.summary} for each in with_built_in(self._own)]
+
+    async def _lesson(self, cluster: Cluster, params: Params) -> Object:
+        lesson = self._named(params)
+        steps = [
+            {
+                **step.texts,
+                "checks": [{"text": each.text, "isInput": each.is_input} for each in step.checks],
+                "files": step.files,
+                **{name: getattr(step, name) for name in ("traffic", "load")},
+                "scoring": step.scoring or None,
+            }
+            for step in lesson.steps
+        ]
+        about = {
+            name: getattr(lesson, name) for name in ("name", "title", "summary", "namespace", "page", "nodes", "etcd")
+        }
+        missing, run = (
+            await classroom.missing_for(cluster.client, lesson),
+            await classroom.running(cluster.client, lesson),
+        )
+        return {**about, "steps": steps, "missing": missing, "run": run, "canScore": self._scoring is not None}
+
+    async def _start(self, cluster: Cluster, params: Params) -> str:
+        if self._scoring:
+            self._scoring.remove()
+        return await classroom.start(cluster.client, cluster.clock, self._named(params))
+
+    async def _end(self, cluster: Cluster, _params: Params) -> None:
+        if self._scoring:
+            self._scoring.remove()
+        await classroom.clean_up(cluster.client)
+
+    async def _check(self, cluster: Cluster, params: Params) -> Object:
+        lesson, number = self._named(params), params.number("step")
+        if number >= len(lesson.steps):
+            raise BadRequest(f"the lesson {lesson.name} has only {len(lesson.steps)} steps")
+        remembered, inputs = params.document("memory").get("value"), params.texts("inputs")
+        result = await check_step(cluster.client, lesson, lesson.steps[number], remembered, inputs)
+        return {**result, "run": await classroom.running(cluster.client, lesson)}
+
+    def _plugin(self) -> "LearnerScore":
+        if self._scoring is None:
+            raise Forbidden("scoring functions run only in the playground: the dashboard executes no code of a lesson")
+        return self._scoring
+
+    async def _scoring_state(self, _cluster: Cluster, _params: Params) -> Object:
+        return self._plugin().state()
+
+    async def _install_scoring(self, _cluster: Cluster, params: Params) -> None:
+        self._plugin().install(params.text("source"), self._named(params).namespace)
+
+
+async def _traffic(cluster: Cluster, params: Params) -> list[Object]:
+    """The outcomes that a request may have now, each with how many of `count` simulated requests had it."""
+    if (count := params.number("count")) > REQUESTS_MAX:
+        raise BadRequest(f"count may be at most {REQUESTS_MAX}")
+    found = await destination(cluster.client, params.text("url"), params.segment("namespace", required=True))
+    counts = Counter(found.send(count, random.Random()))
+    return [
+        {"pod": each.pod, "status": each.status, "fault": each.fault or "", "text": each.reason or each.body.strip()}
+        | {"count": counts[each]}
+        for each in dict.fromkeys(found.responses)
+    ]
+
+
+async def _load(cluster: Cluster, params: Params) -> Object:
+    """The load on a Service, and the CPU usage and request of each of its pods in thousandths of a core."""
+    namespace = params.segment("namespace", required=True)
+    service = await cluster.client.get(core.SERVICE, params.segment("service", required=True), namespace)
+    selector = ",".join(f"{key}={value}" for key, value in (service["spec"].get("selector") or {}).items())
+    pods = (await cluster.client.list(core.POD, namespace, label_selector=selector)).items if selector else []
+    used: dict[str, int] = {}
+    with suppress(NotFound, ServiceUnavailable):
+        metrics = await cluster.json(Target("metrics.k8s.io/v1beta1", "pods", namespace).path(labelSelector=selector))
+        for item in metrics["items"]:
+            used[name_of(item)] = sum(quantity.milli(each["usage"]["cpu"]) for each in item["containers"])
+    items = [
+        {"name": name_of(pod), "cpu": used.get(name_of(pod), 0), "request": pod_requests(pod).get("cpu", 0)}
+        for pod in pods
+        if not is_deleting(pod)
+    ]
+    return {"load": load_of(service) or 0, "pods": items}
+
+
+async def _set_load(cluster: Cluster, params: Params) -> None:
+    name, namespace = (params.segment(each, required=True) for each in ("service", "namespace"))
+    patch = {"metadata": {"annotations": {LOAD: str(params.number("load"))}}}
+    await cluster.client.patch(core.SERVICE, name, patch, namespace)

@@ -1,0 +1,77 @@
+"""Every built-in lesson, played with its own solutions in virtual time. That on Raft is in `test_raft.py`."""
+
+import re
+
+import pytest
+
+from kajitori.course.catalogue import BUILT_IN, built_in, lesson_files, read_lessons
+from tests.support.course import WAIT_S, learning
+
+pytestmark = pytest.mark.anyio
+IDLE_S = 40
+"""Longer than anything that the cluster does by itself after a step."""
+JAPANESE = re.compile("[ぁ-んァ-ン一-龠]")
+
+
+def words_of(output):
+    """What a learner could read off the output, including the number of a table's rows."""
+    return list(dict.fromkeys([*re.findall(r"[\w.-]+", output), str(len(output.splitlines()) - 1)]))
+
+
+async def play(learner, lesson, number, memory):
+    step = lesson.steps[number]
+
+    async def check(entered=""):
+        inputs = [entered] * len(step.checks)
+        result = await learner.call("checkStep", lesson=lesson.name, step=number, memory=memory, inputs=inputs)
+        assert result["errors"] == []
+        return result
+
+    for pause_s in (0, 1, 4, IDLE_S):
+        await learner.clock.advance(pause_s)
+        before = await check()
+        assert not before["done"], f"step {number + 1} is done without the learner"
+    learner.shell.context.files.update(step.files)
+    if step.scoring:
+        await learner.call("installScoring", lesson=lesson.name, source=step.scoring["solution"])
+    output = await learner.do(before["solution"], wait_s=0)
+    for _ in range(WAIT_S):
+        result = await check()
+        if all(met for met, each in zip(result["met"], step.checks, strict=True) if not each.is_input):
+            break
+        await learner.clock.advance(1)
+    for word in words_of(output) if any(each.is_input for each in step.checks) else ():
+        if (result := await check(word))["done"]:
+            break
+    assert result["done"], f"step {number + 1} is not done after its solution: {result}\n{output}"
+    return {"value": result["remembered"]}
+
+
+@pytest.mark.parametrize("lesson", [each for each in built_in() if not each.etcd], ids=lambda each: each.name)
+async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson, tmp_path):
+    async with learning(tmp_path) as learner:
+        await learner.start(lesson.name)
+        memory = {}
+        for number in range(len(lesson.steps)):
+            memory = await play(learner, lesson, number, memory)
+
+
+def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():
+    lessons = read_lessons(lesson_files([BUILT_IN]))
+    assert len(lessons) == 12
+    for lesson in lessons:
+        assert all({"hint", "outcome"} <= step.texts.keys() for step in lesson.steps)
+        of_steps = [text for step in lesson.steps for text in (*step.texts.values(), *(c.text for c in step.checks))]
+        for text in (lesson.summary, *of_steps):
+            assert JAPANESE.search(text["ja"]) and not JAPANESE.search(text["en"]), text
+            assert all(each.count("`") % 2 == 0 and each.count("**") % 2 == 0 for each in text.values()), text
+
+
+async def test_a_pod_that_is_created_again_has_another_address_as_the_lesson_says(tmp_path):
+    async with learning(tmp_path) as learner:
+        await learner.start("pods")
+        addresses = set()
+        for _ in range(6):
+            await learner.do("kubectl run web --image=web:1", wait_s=2)
+            addresses.add(await learner.do("kubectl get pod web -o jsonpath={.status.podIP}; kubectl delete pod web"))
+        assert len(addresses) == 6

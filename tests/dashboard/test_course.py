@@ -1,0 +1,101 @@
+"""The lesson panel in Chromium. `tests/course` plays all lessons without a browser."""
+
+import subprocess
+import sys
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.course.test_format import text
+from tests.support.dashboard import MARKUP, Api, accessibility_faults, follow, press, shows, visit
+from tools.harness.course import Panel
+from tools.harness.dashboard import Terminal, dashboard, signed_in
+
+pytestmark = pytest.mark.slow
+CONTRAST = ("color-contrast", "link-in-text-block")
+
+
+@pytest.fixture(scope="module")
+def shared_page(browser, cluster, tmp_path_factory):
+    step = {"title": MARKUP, "task": {"ja": f"**{MARKUP}** [a](javascript:alert(1))\n\n```\n{MARKUP}\n```"}}
+    file = tmp_path_factory.mktemp("lessons") / "mine.yaml"
+    file.write_text(text(step, {"text": f"`{MARKUP}`"}, title=f"Mine {MARKUP}", summary=MARKUP), "utf-8")
+    with dashboard(cluster.kubeconfig, f"--lessons={file.parent}") as served, signed_in(browser, served) as page:
+        yield page
+        page.evaluate("localStorage.removeItem('kajitori:/:lesson')")
+        page.reload()
+        press(page, "Clean up", ".course")
+        expect(page.get_by_role("button", name="Clean up")).to_have_count(0)
+
+
+def test_a_lesson_stays_beside_every_page_and_survives_a_reload(page):
+    panel = Panel(page)
+    panel.start("Services")
+    shows(page, "Unknown host", within=".traffic")
+    panel.run_solution()
+    panel.until_done()
+    expect(page.locator(".traffic .bars li.ok")).to_have_count(3)
+    assert accessibility_faults(page) == []
+    panel.press("Next step")
+    follow(page, "Resources")
+    page.reload()
+    shows(page, "Send requests yourself", within=".course")
+    page.get_by_label("The name of a pod").fill(Terminal(page).run("curl web").split()[2].rstrip(","))
+    panel.until_done()
+    page.reload()
+    panel.until_done()
+    press(page, "Dark theme", "header.top")
+    press(page, "日本語", "header.top")
+    try:
+        shows(page, "自分でリクエストを送る", "できました", within=".course")
+        assert accessibility_faults(page, *CONTRAST) == []
+    finally:
+        press(page, "English", "header.top")
+        press(page, "Light theme", "header.top")
+
+
+def test_the_slider_sets_the_load_and_a_deleted_lesson_offers_a_new_start(page, cluster):
+    panel = Panel(page)
+    panel.start("Scaling")
+    page.get_by_label("Simulated load").fill("100")
+    panel.until_done()
+    shows(page, "250%", within=".load")
+    assert accessibility_faults(page) == []
+    panel.press("Next step")
+    cluster.kubectl("delete", "namespace", "lesson-scaling", "--wait=false")
+    shows(page, "Start the lesson", within=".course")
+
+
+def test_a_teachers_text_stays_text(page):
+    visit(page, "/?lesson=a")
+    Panel(page).press("Start the lesson")
+    shows(page, MARKUP, "[a](javascript:alert(1))", within=".task")
+    expect(page.locator("[data-markup], .task a")).to_have_count(0)
+    expect(page.locator(".task .prose")).to_have_attribute("lang", "ja")
+    Panel(page).press("All lessons")
+    expect(page.locator(".lessons li")).to_have_count(13)
+    assert accessibility_faults(page) == []
+
+
+def test_the_lesson_on_raft_leads_to_the_recording_where_there_is_no_etcd(page):
+    Panel(page).show("Raft")
+    shows(page, "--etcd 3", within=".course")
+    follow(page, "Watch a recording of it")
+    shows(page, "This is a recording", "3 of 3 members respond")
+    page.get_by_label("Time in the recording").press("End")
+    shows(page, "has won the election", "The quorum is lost", "A write failed", "A majority is back")
+
+
+def test_a_read_only_dashboard_starts_nothing(cluster):
+    with dashboard(cluster.kubeconfig, "--read-only") as served:
+        api = Api(served)
+        for call in ("startLesson", "endLesson", "setLoad", "installScoring", "controlEtcd"):
+            status, problem = api.post(f"/call/{call}", {"lesson": "pods"})
+            assert status == 403 and "--read-only" in problem["message"]
+
+
+def test_an_invalid_lesson_keeps_the_dashboard_from_starting(cluster, tmp_path):
+    (file := tmp_path / "a.yaml").write_text(text(page="x"), "utf-8")
+    command = [sys.executable, "-m", "kajitori", "dashboard", f"--kubeconfig={cluster.kubeconfig}", f"--lessons={file}"]
+    result = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+    assert result.returncode == 1 and f"{file}: page: 'x': must be one of" in result.stderr

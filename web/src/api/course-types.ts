@@ -1,0 +1,101 @@
+/** The calls of `kajitori/dashboard/course.py` and `etcd.py`. */
+
+/** By language; the key "" is for all. */
+export type LessonText = Partial<Record<"en" | "ja" | "", string>>;
+
+export interface LessonSummary {
+  name: string;
+  title: LessonText;
+  summary: LessonText;
+}
+
+export interface LessonStep {
+  title: LessonText;
+  task: LessonText;
+  explanation?: LessonText;
+  hint?: LessonText;
+  outcome?: LessonText;
+  checks: { text: LessonText; isInput: boolean }[];
+  files: Record<string, string>;
+  traffic: string;
+  load: string;
+  scoring: { start: string; solution: string } | null;
+}
+
+export interface Lesson extends LessonSummary {
+  namespace: string;
+  page: string;
+  nodes: number;
+  etcd: number;
+  steps: LessonStep[];
+  /** What the cluster lacks for this lesson. */
+  missing: "" | "nodes" | "etcd";
+  /** Identifies the lesson's run in the cluster; empty if it has not been started. */
+  run: string;
+  canScore: boolean;
+}
+
+export interface StepResult {
+  met: boolean[];
+  done: boolean;
+  errors: string[];
+  solution: string;
+  remembered: unknown;
+  run: string;
+}
+
+export interface Outcome {
+  pod: string;
+  status: number;
+  fault: string;
+  text: string;
+  count: number;
+}
+
+export interface EtcdMember {
+  name: string;
+  votes: boolean;
+  responds: boolean;
+  /** The member that this one takes for the leader. */
+  leader: string;
+  term: number;
+  commitIndex: number;
+  appliedIndex: number;
+}
+
+export interface Raft {
+  members: EtcdMember[];
+  leader: string;
+  term: number;
+  needed: number;
+  quorum: boolean;
+  controllable: boolean;
+}
+
+export interface RaftFrame {
+  ms: number;
+  state: Raft;
+  /** A write of the recording that has just ended. */
+  write?: { ok: boolean; ms: number };
+}
+
+type Nothing = Record<string, never>;
+type OfService = { namespace: string; service: string };
+
+export interface CourseCalls {
+  lessons: [Nothing, LessonSummary[]];
+  /** Only the playground has it. It returns the errors of invalid lessons. */
+  siteLessons: [{ names: string[]; texts: string[] }, string[]];
+  lesson: [{ lesson: string }, Lesson];
+  startLesson: [{ lesson: string }, string];
+  endLesson: [Nothing, unknown];
+  checkStep: [{ lesson: string; step: number; memory: { value?: unknown }; inputs: string[] }, StepResult];
+  traffic: [{ url: string; namespace: string; count: number }, Outcome[]];
+  load: [OfService, { load: number; pods: { name: string; cpu: number; request: number }[] }];
+  setLoad: [OfService & { load: number }, unknown];
+  scoring: [Nothing, { source: string; error: string; decisions: { pod: string; scores: Record<string, number> }[] }];
+  installScoring: [{ lesson: string; source: string }, unknown];
+  etcd: [Nothing, Raft | null];
+  controlEtcd: [{ name: string; verb: "start" | "stop" }, unknown];
+  etcdRecording: [Nothing, { etcd: string; frames: RaftFrame[] }];
+}

@@ -1,0 +1,172 @@
+/** One step: what to know, what to do, and the checks, which follow the cluster until all are met. */
+import type { ComponentChildren } from "preact";
+import { useEffect, useId, useRef, useState } from "preact/hooks";
+import type { Lesson, LessonStep } from "../api/course-types";
+import { useCall } from "../api/use-call";
+import { t } from "../lib/text";
+import { Icon } from "../ui/icon";
+import { Notes } from "../ui/layout";
+import { ProblemNote } from "../ui/status";
+import { commandsEnded, openFile, putOnPrompt } from "../workbench";
+import { files } from "../workbench/files";
+import { Load } from "./load";
+import { progress } from "./progress";
+import { Line, Prose } from "./prose";
+import { Scoring } from "./scoring";
+import { Traffic } from "./traffic";
+
+const CHECK_MS = 800;
+
+/** `children` lead on, and are shown once the step is done. */
+export function Step(props: { lesson: Lesson; place: number; onLost(): void; children: ComponentChildren }) {
+  const { lesson, place, onLost, children } = props;
+  const step = lesson.steps[place] as LessonStep;
+  const { run, step: current, memory, next } = progress.value;
+  const isDone = place < current || next !== undefined;
+  const isUnavailable = step.scoring !== null && !lesson.canScore;
+  const [inputs, setInputs] = useState(step.checks.map(() => ""));
+  const asked = isDone || isUnavailable ? null : { lesson: lesson.name, step: place, memory, inputs };
+  const { data, error } = useCall("checkStep", asked, { everyMs: CHECK_MS, refresh: commandsEnded.value, keep: true });
+  // biome-ignore lint/correctness/useExhaustiveDependencies: each result is handled once
+  useEffect(() => {
+    if (data && data.run !== run) onLost();
+    else if (data?.done) progress.value = { ...progress.value, next: { value: data.remembered } };
+  }, [data]);
+  const heading = useRef<HTMLHeadingElement>(null);
+  useEffect(() => {
+    // The button that led here is gone, and the keyboard's position with it.
+    if (document.activeElement === document.body) heading.current?.focus();
+  }, []);
+  return (
+    <>
+      <div class="course-body">
+        <h3 ref={heading} tabIndex={-1}>
+          <Line text={step.title} />
+        </h3>
+        <Prose text={step.explanation} />
+        {isUnavailable ? (
+          <p class="callout">
+            {t(
+              "This step runs your Python code, which only the playground does: kajitori playground",
+              "このステップはPythonのコードを実行するため、プレイグラウンドでのみ利用できます: kajitori playground",
+            )}
+          </p>
+        ) : (
+          <>
+            <section class="task">
+              <h4>{t("Your task", "課題")}</h4>
+              <Prose text={step.task} />
+              <Files given={step.files} />
+              <ul class="checks">
+                {step.checks.map((check, number) => (
+                  <Check
+                    key={number}
+                    check={check}
+                    isMet={isDone || data?.met[number] === true}
+                    input={inputs[number] ?? ""}
+                    onInput={isDone ? undefined : (text) => setInputs(inputs.with(number, text))}
+                  />
+                ))}
+              </ul>
+            </section>
+            {step.traffic && <Traffic url={step.traffic} namespace={lesson.namespace} />}
+            {step.load && <Load service={step.load} namespace={lesson.namespace} />}
+            {step.scoring && <Scoring lesson={lesson.name} start={step.scoring.start} />}
+            {error && <ProblemNote problem={error} />}
+            <Notes notes={data?.errors ?? []} />
+            {!isDone && <Help step={step} solution={data?.solution ?? ""} />}
+          </>
+        )}
+      </div>
+      <div class="outcome" aria-live="polite">
+        {isDone && (
+          <div>
+            <strong class="verdict">
+              <Icon name="check" /> {t("Done", "できました")}
+            </strong>
+            <Prose text={step.outcome} />
+          </div>
+        )}
+        {(isDone || isUnavailable) && children}
+      </div>
+    </>
+  );
+}
+
+function Check(props: { check: LessonStep["checks"][0]; isMet: boolean; input: string; onInput?(text: string): void }) {
+  const { check, isMet, input, onInput } = props;
+  const id = useId();
+  return (
+    <li>
+      <span
+        class={isMet ? "tick ok" : "tick"}
+        role="img"
+        aria-label={isMet ? t("Met", "達成") : t("Not yet", "未達成")}
+      >
+        {isMet && <Icon name="check" />}
+      </span>
+      {check.isInput && (onInput || input) ? (
+        <span class="entry">
+          <label for={id}>
+            <Line text={check.text} />
+          </label>
+          <input
+            id={id}
+            value={input}
+            maxLength={200}
+            readOnly={!onInput}
+            autocomplete="off"
+            spellcheck={false}
+            onInput={(event) => onInput?.(event.currentTarget.value)}
+          />
+        </span>
+      ) : (
+        <Line text={check.text} />
+      )}
+    </li>
+  );
+}
+
+function Files({ given }: { given: Record<string, string> }) {
+  return (
+    <div class="buttons">
+      {Object.entries(given).map(([name, text]) => (
+        <>
+          <button type="button" onClick={() => openFile(name, text)}>
+            {t(`Open ${name}`, `${name}を開く`)}
+          </button>
+          {(files.value.get(name) ?? text) !== text && (
+            <button type="button" class="link" onClick={() => openFile(name, text, { replace: true })}>
+              {t("Discard my edits", "編集前に戻す")}
+            </button>
+          )}
+        </>
+      ))}
+    </div>
+  );
+}
+
+function Help({ step, solution }: { step: LessonStep; solution: string }) {
+  return (
+    <div class="help">
+      {step.hint && (
+        <details>
+          <summary>{t("Hint", "ヒント")}</summary>
+          <Prose text={step.hint} />
+        </details>
+      )}
+      {(solution || step.scoring) && (
+        <details>
+          <summary>{t("Solution", "解答")}</summary>
+          {step.scoring && <pre>{step.scoring.solution}</pre>}
+          {solution && <pre>{solution}</pre>}
+          {solution && (
+            <button type="button" onClick={() => putOnPrompt(solution)}>
+              {t("Copy to the terminal", "ターミナルに入力する")}
+            </button>
+          )}
+        </details>
+      )}
+    </div>
+  );
+}
