@@ -2,8 +2,9 @@
 
 import pytest
 
-from kajitori.api.kinds import admissionregistration, core, storage
+from kajitori.api.kinds import admissionregistration, core, flowcontrol, storage
 from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE
+from kajitori.api.patch.apply import apply
 from tests.support.devices import DRIVER, resource_claim
 
 DEVICE = {"driver": DRIVER, "pool": "a", "device": "a"}
@@ -99,3 +100,10 @@ def test_other_statuses(resource, status, expected):
 )
 def test_fields_that_are_checked_with_the_whole_object(resource, obj, expected):
     assert [error.field for error in resource.validate({"metadata": {}, **obj})] == expected
+
+
+def test_an_applied_item_with_an_empty_key_reaches_validation():
+    resource = flowcontrol.PRIORITY_LEVEL_CONFIGURATION
+    live = {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": {"name": "a"}}
+    new = apply(resource, live, live | {"status": {"conditions": [{"type": ""}]}}, "a", "", subresource="status")
+    assert [error.field for error in resource.validate_update_of("status")(new, live)] == ["status.conditions[0].type"]

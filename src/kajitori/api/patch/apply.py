@@ -93,7 +93,10 @@ def apply(
         conform(resource, merged, keep_nulls=True, stored=before if live is not None else None)
     except Undecodable as error:
         raise not_convertible(resource, config, error.conversion) from None
-    changes = literal if merged == said else compare(node, before, merged)
+    try:
+        changes = literal if merged == said else compare(node, before, merged)
+    except InvalidList:  # conforming has dropped the empty key of an item, which is left to validation
+        changes = literal
     changed = changes.added | changes.modified | changes.removed | literal.added | literal.modified
     release(managers, written_here(resource, subresource, changed), keep=owner)
     if literal.added or literal.modified or literal.removed or (last is not None and not same_version):

@@ -55,6 +55,7 @@ _EMPTY_STRUCTS = frozenset({f"{_EXTENSIONS}CustomResourceSubresourceStatus"})
 """Types without properties in the definitions that are empty structs in Go, so that every field in them is unknown."""
 _KEY_DEFAULTS = {
     "io.k8s.api.core.v1.ContainerPort": {"protocol": "TCP"},
+    "io.k8s.api.core.v1.LocalObjectReference": {"name": ""},
     "io.k8s.api.core.v1.ServicePort": {"protocol": "TCP"},
 }
 """Defaults of fields that are keys of a list. Upstream's OpenAPI has them; the packaged definitions lack them."""

@@ -20,7 +20,6 @@ from kajitori.api.validation.checks import (
     limited,
     must,
     must_be_given,
-    no_backsteps,
     not_negative,
     one_of,
     optional_one_of,
@@ -291,7 +290,8 @@ def _devices(path: str, container: Object, context: PodContext) -> Errors:
             yield required(f"{at}.devicePath")
         if device_path in paths:
             yield invalid(f"{at}.devicePath", device_path, "must be unique")
-        yield from no_backsteps(f"{at}.devicePath", device_path)
+        if ".." in device_path.split("/"):
+            yield invalid(f"{at}.devicePath", device_path, "can not contain backsteps ('..')")
         names.add(name)
         paths.add(device_path)
         if any(mount.get("name") == name for mount in mounts):

@@ -15,6 +15,7 @@ from kajitori.api.meta import Object
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.times import parse_timestamp
 from kajitori.api.validation.checks import IMMUTABLE, Errors, must, one_of
+from kajitori.api.validation.immutability import same
 from kajitori.api.validation.signers import LIFETIME_MIN_S, lifetime_max_s, signer_name, user_annotations
 from kajitori.api.validation.statuses import conditions
 from kajitori.api.values import pem
@@ -36,7 +37,7 @@ def validate_request(request: Object) -> list[FieldError]:
 
 
 def revalidate_request(new: Object, old: Object) -> list[FieldError]:
-    if new.get("spec") == old["spec"]:
+    if same(new.get("spec"), old["spec"]):
         return []
     return [invalid("spec", as_shown("certificates.PodCertificateRequestSpec", new.get("spec") or {}), IMMUTABLE)]
 

@@ -264,9 +264,8 @@ def _dns_config(path: str, spec: Object) -> Errors:
         detail = f"must not have more than {_SEARCH_CHARACTERS_MAX} characters (including spaces) in the search list"
         yield invalid(f"{at}.searches", searches, detail)
     for index, search in enumerate(searches):
-        name = search.removesuffix(".")
-        if name:
-            yield from must(f"{at}.searches[{index}]", search, search_path_errors(name))
+        if search != ".":
+            yield from must(f"{at}.searches[{index}]", search, search_path_errors(search.removesuffix(".")))
     for option, option_at in each(config, "options", at):
         if not option.get("name"):
             yield required(option_at, "must not be empty")

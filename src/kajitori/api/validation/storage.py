@@ -194,9 +194,8 @@ def _storage_capacity(capacity: Object) -> Errors:
     yield from label_selector("nodeTopology", capacity.get("nodeTopology"))
     name = capacity.get("storageClassName") or ""
     yield from must("storageClassName", name, subdomain_errors(name))
-    for field in ("capacity", "maximumVolumeSize"):
-        if capacity.get(field) is not None:
-            yield from amount_not_negative(field, capacity[field])
+    if capacity.get("capacity") is not None:
+        yield from amount_not_negative("capacity", capacity["capacity"])
 
 
 def validate_storage_capacity_update(new: Object, old: Object) -> list[FieldError]:

@@ -104,6 +104,8 @@ async def _admitted(
     size, offloader = len(context.body) + resource.weight_bytes, backend.offloader
     if resource.default is not None:
         await offloader.run(size, resource.default, obj)
+    for hook in backend.hooks_of(resource):
+        hook.default(obj)
     if manager is not None:
         await offloader.run(size, _track, backend, resource, obj, manager)
     request = AdmissionRequest(

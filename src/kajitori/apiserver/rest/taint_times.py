@@ -12,9 +12,12 @@ class TaintRuleHooks(RestHooks):
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
 
-    def settle(self, obj: Object, old: Object | None) -> None:
+    def default(self, obj: Object) -> None:
         taint = obj.setdefault("spec", {}).setdefault("taint", {})
-        before = old["spec"]["taint"] if old else {}
-        is_outdated = taint.get("effect") != before.get("effect") and taint.get("timeAdded") == before.get("timeAdded")
-        if is_outdated or not taint.get("timeAdded"):
+        taint["timeAdded"] = taint.get("timeAdded") or timestamp(self._clock.now())
+
+    def settle(self, obj: Object, old: Object | None) -> None:
+        self.default(obj)  # admission may have removed the time
+        taint, before = obj["spec"]["taint"], (old or obj)["spec"]["taint"]
+        if taint.get("effect") != before.get("effect") and taint["timeAdded"] == before.get("timeAdded"):
             taint["timeAdded"] = timestamp(self._clock.now())

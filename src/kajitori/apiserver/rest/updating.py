@@ -154,6 +154,8 @@ async def _attempt(
         wanted["spec"] = old["spec"]
     elif resource.default is not None:
         await offloader.run(size, resource.default, wanted)
+    for hook in backend.hooks_of(resource):
+        hook.default(wanted)
     request = AdmissionRequest(
         user=context.user,
         operation=Operation.UPDATE,
