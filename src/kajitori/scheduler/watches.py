@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 
 from kajitori.api.kinds import core
+from kajitori.api.kinds.dynamic_resources import DEVICE_TAINT_RULE
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.api.resource import Resource
@@ -33,9 +34,13 @@ class InformerStore(Mapping[ObjectKey, Object]):
         return len(self._informer.list())
 
 
+def _is_watched(kind: Resource) -> bool:
+    """Other gated kinds are asked for only by plugins that need them."""
+    return kind is not DEVICE_TAINT_RULE or is_served(kind)
+
+
 def store_of(cache: Cache, kind: Resource) -> Mapping[ObjectKey, Object]:
-    """A kind whose feature gate is off has no objects."""
-    return InformerStore(cache.informer(served(kind))) if is_served(kind) else {}
+    return InformerStore(cache.informer(served(kind))) if _is_watched(kind) else {}
 
 
 class Watches:
@@ -45,7 +50,7 @@ class Watches:
         self._state = state
         self._on_gone = on_gone
         self.nodes, self.pods = cache.informer(core.NODE), cache.informer(core.POD)
-        others = {kind: cache.informer(served(kind)) for kind in state.cluster.stores if is_served(kind)}
+        others = {kind: cache.informer(served(kind)) for kind in state.cluster.stores if _is_watched(kind)}
         self.informers = [self.nodes, *others.values(), self.pods]
         self._ends = [
             *(each.subscribe(partial(self._on_object, resource)) for resource, each in others.items()),

@@ -24,7 +24,7 @@ class TrustBundles:
         self._on_change = on_change
         self._informer: Informer | None = None
         self._sources: dict[str, list[Object]] = {}
-        """By the UID of their pod."""
+        """The sources in use, by the UID of their pod."""
 
     async def anchors(self, pod_uid: str, source: Object) -> bytes:
         """The content of the source's file. Raises MissingPart."""
