@@ -1,4 +1,4 @@
-"""What a program of the terminal gets, and how it fails."""
+"""The input, output and errors of a program of the terminal."""
 
 import asyncio
 from collections import deque
@@ -92,7 +92,7 @@ def _size_of(piece: str | Output) -> int:
 
 @dataclass(slots=True)
 class Context:
-    """What the commands of one terminal share. `client` uses `connection`."""
+    """The state that the commands of one terminal share. `client` uses `connection`."""
 
     connection: Connection
     client: Client

@@ -25,7 +25,7 @@ async def owned(k: Kubectl, owner: Target, collection: str) -> list[Object]:
 
 
 async def revisions_of(k: Kubectl, target: Target) -> dict[int, Revision]:
-    """By number, in ascending order."""
+    """The revisions by number, in ascending order."""
     root, found = f"/apis/apps/v1/namespaces/{target.namespace}", {}
     if target.kind.kind == "Deployment":
         for each in await owned(k, target, f"{root}/replicasets"):
