@@ -127,6 +127,13 @@ class Informer:
     def by_index(self, name: str, value: str) -> Objects:
         return self._store.by_index(name, value)
 
+    def count_by_index(self, name: str, value: str) -> int:
+        return self._store.count_by_index(name, value)
+
+    def index_values(self, name: str) -> tuple[str, ...]:
+        """The values under which any object is found."""
+        return self._store.index_values(name)
+
     def subscribe(self, handler: Handler, *, existing: bool = True, only: Trait | None = None) -> Callable[[], None]:
         """Call `handler` with ADDED for every `existing` object, then with every change. Returns a function that ends
         the subscription. With `only`, a change is skipped unless the object has that trait before or after it."""

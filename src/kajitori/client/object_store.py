@@ -56,6 +56,12 @@ class ObjectStore:
     def by_index(self, name: str, value: str) -> Objects:
         return list(self._indexes[name].get(value, {}).values())
 
+    def count_by_index(self, name: str, value: str) -> int:
+        return len(self._indexes[name].get(value, ()))
+
+    def index_values(self, name: str) -> tuple[str, ...]:
+        return tuple(self._indexes[name])
+
     def put(self, key: ObjectKey, obj: Object) -> Object | None:
         """Returns the object that was stored under this key before."""
         old = self._objects.get(key)

@@ -20,10 +20,11 @@ from kajitori.api.meta import (
     uid_of,
 )
 from kajitori.api.objects.pods import is_ready, is_terminal
-from kajitori.api.selectors import LabelSelector, from_label_selector
+from kajitori.api.selectors import from_label_selector, from_label_set
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
+from kajitori.controllers.label_matches import LabelMatches, selector_of
 from kajitori.controllers.replicas import replicas_of, resolve
 
 # An eviction that was granted no longer counts if the pod's deletion has not begun within this time.
@@ -129,7 +130,7 @@ class DisruptionController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.budgets = context.informer(POD_DISRUPTION_BUDGET)
-        self.pods = context.informer(POD)
+        self._matches = LabelMatches(self.budgets, context.informer(POD))
         self.events = context.recorder("controllermanager")
         for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER):
             context.informer(resource)
@@ -139,24 +140,28 @@ class DisruptionController(Controller):
             own(POD_DISRUPTION_BUDGET),
             mapped(POD, self._covering, changed=_matters, only=self.budgets.beside()),
             *(
-                mapped(resource, self._in_namespace, changed=_resized)
+                mapped(resource, self._depending_on, changed=_resized, only=self.budgets.beside())
                 for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER)
             ),
         )
 
     def _covering(self, pod: Object) -> list[ObjectKey]:
-        labels = labels_of(pod)
-        return [key_of(b) for b in self.budgets.list(namespace_of(pod)) if _selector_of(b).matches(labels)]
+        return [key_of(budget) for budget in self._matches.selecting(pod)]
 
-    def _in_namespace(self, owner: Object) -> list[ObjectKey]:
-        return [key_of(b) for b in self.budgets.list(namespace_of(owner)) if needs_scale(b)]
+    def _depending_on(self, owner: Object) -> list[ObjectKey]:
+        """The budgets that count the size of this controller, because they cover one of its pods."""
+        given = owner["spec"].get("selector")
+        selector = from_label_set(given) if owner["apiVersion"] == "v1" else from_label_selector(given)
+        pods = {frozenset(labels_of(pod).items()): pod for pod in self._matches.pods(namespace_of(owner), selector)}
+        return [
+            key_of(budget) for pod in pods.values() for budget in self._matches.selecting(pod) if needs_scale(budget)
+        ]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         budget = self.budgets.get(key)
         if budget is None:
             return None
-        selector = _selector_of(budget)
-        pods = [p for p in self.pods.list(key.namespace) if selector.matches(labels_of(p))]
+        pods = self._matches.pods(key.namespace, selector_of(budget))
         now_s = self.clock.now()
         if not pods:
             self.events.event(budget, "Normal", "NoPods", "No matching pods found")
@@ -223,13 +228,9 @@ class DisruptionController(Controller):
         return owner["uid"], int(scale["spec"].get("replicas") or 0)
 
 
-def _selector_of(budget: Object) -> LabelSelector:
-    return from_label_selector(budget["spec"].get("selector"))
-
-
 def _matters(new: Object, old: Object) -> bool:
     def facts(pod: Object) -> tuple[object, ...]:
-        return labels_of(pod), is_ready(pod), is_deleting(pod), is_terminal(pod)
+        return labels_of(pod), is_ready(pod), is_deleting(pod), is_terminal(pod), controller_of(pod)
 
     return facts(new) != facts(old)
 
