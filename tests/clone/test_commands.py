@@ -5,6 +5,7 @@ import pytest
 from kajitori.app.commands.copying import without_webhooks
 from kajitori.app.commands.preflight import check_start
 from kajitori.app.commands.up import record_of
+from kajitori.app.test_cluster.requests import UNDISTURBED_KUBECONFIG
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import COPY, ClusterRecord, require_record, write_record
@@ -53,6 +54,18 @@ def test_a_stored_copy_starts_neither_with_real_nodes_nor_half_written(tmp_path,
     record = record_of(UpOptions(data_dir=layout.root, given={"nodes": 1}), require_record(layout))
     with pytest.raises(CommandError, match=message):
         check_start(layout, record)
+
+
+@pytest.mark.parametrize("command", ["node add", "token create", "token create --control-plane", "token list"])
+def test_a_copy_says_how_it_gets_nodes(tmp_path, capsys, command):
+    (layout := Layout(tmp_path / "data")).root.mkdir()
+    (layout.root / UNDISTURBED_KUBECONFIG).touch()
+    assert kajitori(*command.split()) == 1
+    assert "run `kajitori test` again with --nodes" in capsys.readouterr().err
+    write_record(layout, ClusterRecord(nodes=0, is_copy=True))
+    layout.sandbox.root.mkdir()
+    assert kajitori(*command.split()) == 1
+    assert "`kajitori up --simulated-nodes N`" in capsys.readouterr().err
 
 
 def test_webhook_plugins_are_off_unless_they_are_enabled_by_name():

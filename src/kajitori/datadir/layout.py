@@ -113,6 +113,11 @@ class Layout:
         return self.root / "kubeconfig"
 
     @property
+    def is_of_test_cluster(self) -> bool:
+        """Such a directory has no record. Only the cluster of `kajitori test` writes this second kubeconfig."""
+        return (self.root / "undisturbed.kubeconfig").exists()
+
+    @property
     def merged_kubeconfigs(self) -> Path:
         """Lists the users' files into which `kubeconfig --merge` has written."""
         return self.root / "kubeconfig.merged.json"

@@ -40,11 +40,20 @@ def reject_changes(before: ClusterRecord, after: ClusterRecord) -> None:
         raise CommandError("--disable: this cluster was created with `--disable cni`: keep cni in the list")
 
 
+def reject_copy(record: ClusterRecord) -> None:
+    """In a copy, a real node would run the pods of another cluster. Check this first: no other fix would help."""
+    if record.is_copy:
+        raise CommandError(
+            "a copy of a cluster (`up --from`) cannot have real nodes: to add simulated ones, start it with "
+            "`kajitori up --simulated-nodes N`, after `kajitori down` if it is running"
+        )
+
+
 def reject_further_nodes(record: ClusterRecord, *, is_joining: bool = False) -> None:
     """The nodes of one machine would share the plugin's directories, and other machines reach the first one only
-    through the built-in network. In a copy, a real node would run the pods of another cluster."""
-    if record.is_copy and (record.nodes or is_joining):
-        raise CommandError("a copy of a cluster (`up --from`) cannot have real nodes: add some with --simulated-nodes")
+    through the built-in network."""
+    if record.nodes or is_joining:
+        reject_copy(record)
     if not record.has_pod_network and (record.nodes > 1 or record.role.has_joined or is_joining):
         raise CommandError(
             "a cluster with `--disable cni` can have only one real node: use the built-in pod network for more"

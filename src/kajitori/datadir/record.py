@@ -277,6 +277,11 @@ def _only_writer(layout: Layout) -> AbstractContextManager[None]:
 
 def require_record(layout: Layout) -> ClusterRecord:
     record = read_record(layout)
+    if record is None and layout.is_of_test_cluster:
+        raise CommandError(
+            "this command does not work in the temporary cluster of `kajitori test`, whose nodes are simulated: use "
+            "kubectl, and for more nodes run `kajitori test` again with --nodes"
+        )
     if record is None:
         raise CommandError(f"there is no cluster in {layout.root}: start one with `kajitori up`")
     return record

@@ -13,6 +13,7 @@ from pathlib import Path
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
 from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import require_record
 from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
 from kajitori.images.archive_input import plain_tar, shown, write_missing
 from kajitori.images.image_users import listed, nodes_having, pods_and_nodes, pods_with_old_image
@@ -27,6 +28,8 @@ _32_BIT = {"amd64": "386", "arm64": "arm"}
 def nodes_to_load_into(data_dir: Path) -> list[NodeImages]:
     """Raises CommandError if there are none."""
     if not (nodes := local_nodes(Layout(data_dir))):
+        if require_record(Layout(data_dir)).is_copy:
+            raise CommandError("a copy of a cluster (`up --from`) needs no images, because its nodes are simulated")
         raise CommandError(f"the cluster in {data_dir} has no nodes to load images into: start it with --nodes 1")
     for node in nodes:
         if not node.socket.exists():

@@ -23,7 +23,7 @@ from kajitori.datadir.cluster_network import cluster_network
 from kajitori.datadir.failure import last_words, one_line
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.locks import is_running, supervisor_of
-from kajitori.datadir.network_options import reject_further_nodes
+from kajitori.datadir.network_options import reject_copy, reject_further_nodes
 from kajitori.datadir.record import ClusterRecord, require_record, require_server, write_record
 from kajitori.datadir.sandbox import this_sandbox
 from kajitori.etcd.member_removal import forget
@@ -78,6 +78,8 @@ def change_nodes(layout: Layout, before: ClusterRecord, after: ClusterRecord, *,
 
 
 def _reject_what_cannot_change(layout: Layout, before: ClusterRecord, after: ClusterRecord) -> None:
+    if after.nodes:
+        reject_copy(after)
     if not is_running(layout):
         raise CommandError(f"the cluster in {layout.root} is not running: start it with `kajitori up --nodes N`")
     if before.role.has_joined:

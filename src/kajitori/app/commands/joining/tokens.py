@@ -20,8 +20,8 @@ from kajitori.controllers.bootstrap_tokens import NAMESPACE, PREFIX, TYPE, expir
 from kajitori.credentials.administrator import ask
 from kajitori.datadir.addresses import reached_at
 from kajitori.datadir.layout import Layout
-from kajitori.datadir.network_options import reject_further_nodes
-from kajitori.datadir.record import ClusterRecord, require_server
+from kajitori.datadir.network_options import reject_copy, reject_further_nodes
+from kajitori.datadir.record import ClusterRecord, read_record, require_server
 
 GROUP = "system:bootstrappers:kubeadm:default-node-token"
 _LETTERS = string.ascii_lowercase + string.digits
@@ -38,6 +38,8 @@ def reject_sandboxed(layout: Layout) -> None:
 def create_token(data_dir: Path, ttl_s: float, *, control_plane: bool = False) -> JoinCommand:
     """Raises CommandError."""
     layout = Layout(data_dir)
+    if stored := read_record(layout):
+        reject_copy(stored)
     reject_sandboxed(layout)
     record = _server_record(layout)
     reject_further_nodes(record, is_joining=True)
@@ -102,6 +104,7 @@ def _random(length: int) -> str:
 
 def _server_record(layout: Layout) -> ClusterRecord:
     record = require_server(layout)
+    reject_copy(record)
     if not record.nodes:
         raise CommandError(
             "machines cannot join a cluster that has no real nodes: start it with `kajitori up --nodes 1`"
