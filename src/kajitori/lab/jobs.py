@@ -9,6 +9,8 @@ from kajitori.api.objects.gpus import GPU_MODEL, WHOLE
 from kajitori.sim.groups import ZONE
 
 Labels = Mapping[str, str]
+_new = tuple.__new__
+"""Twice as fast as the constructor of a NamedTuple."""
 
 
 class Size(NamedTuple):
@@ -17,10 +19,10 @@ class Size(NamedTuple):
     gpu_milli: int = 0
 
     def plus(self, other: "Size") -> "Size":
-        return Size(self[0] + other[0], self[1] + other[1], self[2] + other[2])
+        return _new(Size, (self[0] + other[0], self[1] + other[1], self[2] + other[2]))
 
     def minus(self, other: "Size") -> "Size":
-        return Size(self[0] - other[0], self[1] - other[1], self[2] - other[2])
+        return _new(Size, (self[0] - other[0], self[1] - other[1], self[2] - other[2]))
 
     def covers(self, other: "Size") -> bool:
         """Whether there is enough of every resource that the other requests."""

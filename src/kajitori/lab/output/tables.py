@@ -49,10 +49,14 @@ _LATEX = str.maketrans(
 
 
 def csv_bytes(header: Iterable[str], rows: Iterable[Iterable[Any]]) -> bytes:
+    return _written(header, (map(_cell, row) for row in rows))
+
+
+def _written(header: Iterable[str], cells: Iterable[Iterable[Any]]) -> bytes:
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     writer.writerow(map(_cell, header))
-    writer.writerows(map(_cell, row) for row in rows)
+    writer.writerows(cells)
     return text.getvalue().encode()
 
 
@@ -64,7 +68,18 @@ def _cell(value: Any) -> Any:
 
 
 def columns_csv(columns: Mapping[str, Any]) -> bytes:
-    return csv_bytes(columns, zip(*(column.tolist() for column in columns.values()), strict=True))
+    return _written(columns, zip(*map(_cells, columns.values()), strict=True))
+
+
+def _cells(column: Any) -> Iterable[Any]:
+    """Most columns repeat few values, so each is formatted once."""
+    values = column.tolist()
+    if column.dtype.kind in "iub":
+        return values  # type: ignore[no-any-return]
+    if column.dtype.kind != "f":
+        return map(_cell, values)
+    distinct, places = np.unique(column, return_inverse=True)
+    return map([_cell(each) for each in distinct.tolist()].__getitem__, places.tolist())
 
 
 def rows_csv(rows: Sequence[Mapping[str, Any]]) -> bytes:

@@ -89,7 +89,7 @@ class Las(QueuePolicy):
             raise ValueError("thresholds must be a list of numbers above 0")
 
     def width(self, job: Job) -> float:
-        return (job.gpus or job.cpus or 1.0) if self.sized else 1.0
+        return (job.size.gpu_milli or job.size.cpu_milli or 1000) / 1000 if self.sized else 1.0
 
     def rank(self, job: Job) -> tuple[float, ...]:
         """Within a level: running jobs, then preempted ones, then those that have not yet run at this level."""

@@ -161,12 +161,15 @@ class Queue:
         while (job := self.first) and self.start(job):
             started.append(job)
         fragmented: set[Shape] = set()
+        ranked: list[tuple[Any, Job]] = []
         while self._waiting.ordered:
-            for job, shape, victims in self._selection(fragmented):
+            ranked = ranked or sorted([(self._rank(job), job) for job in self._running], key=itemgetter(0))
+            for job, shape, victims in self._selection(ranked, fragmented):
                 if not self.start(job, preempting=[each for each in victims if each in self._running]):
                     fragmented.add(shape)
                     break
                 started.append(job)
+                ranked = []
             else:
                 break
         started += [job for job in self.candidates() if self.start(job)]
@@ -180,35 +183,39 @@ class Queue:
             self._placed(while_running)
         self._engine.wake_at(time_s, while_running)
 
-    def _selection(self, fragmented: set[Shape]) -> list[tuple[Job, Shape, list[Job]]]:
+    def _selection(
+        self, ranked: list[tuple[Any, Job]], fragmented: set[Shape]
+    ) -> Iterator[tuple[Job, Shape, list[Job]]]:
         """The waiting jobs that should run if only totals counted, each with the running jobs that it may preempt."""
-        ranked = sorted([(self._rank(job), job) for job in self._running], key=itemgetter(0))
         left, passed, chosen, displaced = self.capacity, 0, [], set()
 
-        def pass_next() -> None:
+        def pass_running(until: Any) -> None:
             nonlocal left, passed
-            running = ranked[passed][1]
-            passed += 1
-            if left.covers(running.size):
-                left = left.minus(running.size)
-            else:
-                displaced.add(running)
+            while passed < len(ranked) and ranked[passed][0] <= until:
+                running = ranked[passed][1]
+                passed += 1
+                if left.covers(running.size):
+                    left = left.minus(running.size)
+                else:
+                    displaced.add(running)
 
         def may_run(shape: Shape) -> bool:
             return left.covers(shape.size) and shape not in fragmented
 
+        pass_running(self._waiting.ordered[0][0])  # what is left then rules out most shapes at once
         for rank, _, job, shape in self._waiting.admitted(may_run):
-            while passed < len(ranked) and ranked[passed][0] <= rank:
-                pass_next()
+            pass_running(rank)
             if left.covers(job.size):
                 left = left.minus(job.size)
                 chosen.append((job, shape, passed))
-        while chosen and passed < len(ranked):
-            pass_next()
-        return [
-            (job, shape, sorted((each for _, each in reversed(ranked[behind:])), key=lambda one: one not in displaced))
-            for job, shape, behind in chosen
-        ]
+        if chosen and ranked:
+            pass_running(ranked[-1][0])
+        for job, shape, behind in chosen:
+            yield (
+                job,
+                shape,
+                sorted([each for _, each in reversed(ranked[behind:])], key=displaced.__contains__, reverse=True),
+            )
 
     def _place_instead(self, job: Job, shape: Shape, others: Sequence[Job]) -> tuple[list[Attempt], list[Job]]:
         """The assumed pods of the job, and its victims, which are off their nodes; nothing if it does not fit."""
