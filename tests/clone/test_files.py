@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from kajitori.clone.build import build_copy
 from kajitori.clone.files import read_dump
 from kajitori.clone.source import CloneError
 
@@ -51,3 +52,25 @@ def test_another_file_is_rejected_without_showing_its_content(tmp_path, content,
     with pytest.raises(CloneError, match=message) as raised:
         read_dump(tmp_path / "dump")
     assert "hunter2" not in str(raised.value)
+
+
+def test_whatever_a_dump_lacks_or_has_twice_is_reported(tmp_path):
+    (tmp_path / "a.YAML").write_text(json.dumps(NODE))
+    (tmp_path / "b.json").write_text(json.dumps(NODE | {"spec": {"unschedulable": True}}))
+    (tmp_path / "pods.txt").write_text(json.dumps(POD))
+    summary = "\n".join(build_copy(read_dump(tmp_path), 0).report.summary())
+    for expected in ("(pods.txt)", "the same name (1 Node)", "default size of simulated nodes", "nodes are empty"):
+        assert expected in summary
+
+
+@pytest.mark.parametrize(
+    ("document", "message"),
+    [
+        ({"kind": "List", "metadata": {"continue": "x"}, "items": [NODE]}, "only the first page"),
+        (NODE | {"status": {"allocatable": {"cpu": "lots"}}}, r"no valid node \(Node a: .*quantities"),
+    ],
+)
+def test_a_dump_that_would_mislead_is_rejected(tmp_path, document, message):
+    (tmp_path / "dump").write_text(json.dumps(document))
+    with pytest.raises(CloneError, match=message):
+        build_copy(read_dump(tmp_path / "dump"), 0)

@@ -157,7 +157,7 @@ def _tar_gz(text):
             "alibaba-2026-genai",
             "gmt_create,exec_time_seconds,groupId\n2024-11-01 10:00:00,21.0,G1\n",
             [("", "G1", 0, 21, [(0, 0, 0)])],
-            "",
+            "its pods request nothing",
         ),
         (
             "tiresias",

@@ -102,7 +102,7 @@ def test_a_wrong_option_is_rejected(tmp_path, entry, message):
 
 
 def test_a_value_that_no_row_has_gets_a_note(tmp_path):
-    experiment = load_trace(tmp_path, JOBS, columns=COLUMNS, where={"state": {"not": "FALED"}})
+    experiment = load_trace(tmp_path, JOBS, columns=COLUMNS, where={"state": {"not": "FALED"}}, duration="1s")
     assert experiment.notes == ["t.csv: workload[0].where.state.not: no row has 'FALED' in the column state"]
 
 

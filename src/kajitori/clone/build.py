@@ -57,6 +57,8 @@ def build_copy(
 
 def _check_nodes(inventory: Inventory, name: str, other_nodes: Collection[str]) -> None:
     names = set(map(name_of, inventory.of(NODE)))
+    if not names and (invalid := inventory.report.about(NODE.kind)):
+        raise CloneError(f"{name} has no valid node (Node {invalid[0]}): use the unedited output of `kubectl get`")
     if not names:
         raise CloneError(f"{name} has no nodes: a copy needs them, as in `kubectl get nodes,all -A -o yaml`")
     if len(names) > NODES_MAX:

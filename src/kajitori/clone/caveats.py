@@ -31,6 +31,11 @@ def note_caveats(inventory: Inventory) -> None:
     for storage_class in inventory.of(STORAGE_CLASS):
         if storage_class.get("provisioner") not in _PROVISIONERS:
             report.add(Action.NOTE, "new claims stay Pending, because their provisioner does not run", storage_class)
+    for node in inventory.of(NODE):
+        if not (node.get("status") or {}).keys() & {"allocatable", "capacity"}:
+            report.add(Action.NOTE, "nodes without a status get the default size of simulated nodes", node)
+    if not inventory.was_read(POD):
+        report.add(Action.NOTE, "none were read, so the nodes are empty until workloads create new ones", POD.plural)
     if not inventory.was_read(POD_DISRUPTION_BUDGET):
         report.add(Action.NOTE, "none were read, so nothing limits a drain", POD_DISRUPTION_BUDGET.qualified_name)
 

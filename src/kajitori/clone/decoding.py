@@ -78,6 +78,8 @@ def _take(inventory: Inventory, resource: Resource, obj: Object) -> None:
             stored = stored_resource(resource)
             obj = (resource.to_stored(obj) if resource.to_stored else obj) | {"apiVersion": stored.api_version}
             encode(stored, obj)
+            if inventory.get(stored, name_of(obj), namespace_of(obj)) not in (None, obj):
+                report.add(Action.LEFT_OUT, "the earlier ones of different objects with the same name", obj)
             inventory.put(stored, obj)
             if unknown:
                 inventory.changed(obj, "fields that this version does not know are removed", ", ".join(unknown))

@@ -8,6 +8,7 @@ from typing import Any
 
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, yaml_error
+from kajitori.clone.report import Action
 from kajitori.clone.source import CloneError, Source
 
 FILE_BYTES_MAX = 1 << 30
@@ -20,7 +21,7 @@ _DUMP = "write it with `kubectl get KINDS -A -o yaml`"
 def read_dump(path: Path) -> Source:
     """Raises CloneError."""
     source = Source(f"the {'directory' if path.is_dir() else 'file'} {path}")
-    for file in sorted(p for p in path.rglob("*") if p.suffix in _SUFFIXES) if path.is_dir() else [path]:
+    for file in _files(path, source) if path.is_dir() else [path]:
         try:
             for part in _APPENDED.split(_text(file)):
                 for document in load_yaml_documents(part):
@@ -32,6 +33,15 @@ def read_dump(path: Path) -> Source:
         except YamlError as error:
             raise CloneError(f"{file} is neither YAML nor JSON ({yaml_error(error)}): {_DUMP}") from None
     return source
+
+
+def _files(directory: Path, source: Source) -> Iterator[Path]:
+    for path in sorted(each for each in directory.rglob("*") if not each.is_dir()):
+        name = path.relative_to(directory)
+        if path.suffix.lower() in _SUFFIXES:
+            yield path
+        elif not any(part.startswith(".") for part in name.parts):
+            source.report.add(Action.LEFT_OUT, f"files whose names do not end with {', '.join(_SUFFIXES)}", str(name))
 
 
 def _text(file: Path) -> str:
@@ -51,6 +61,8 @@ def _objects(file: Path, document: Any) -> Iterator[Object]:
         raise CloneError(f"{file} is a kubeconfig: put its path in KUBECONFIG, and give --from the name of a context")
     items, common = [document], {}
     if isinstance(kind, str) and kind.endswith("List") and isinstance(document.get("items", 0), list | None):
+        if isinstance(metadata := document.get("metadata"), dict) and metadata.get("continue"):
+            raise CloneError(f"{file} has only the first page of a {kind}: {_DUMP}")
         items = document["items"] or []
         common = {"apiVersion": document.get("apiVersion"), "kind": kind.removesuffix("List")}
     for item in items:

@@ -31,6 +31,10 @@ class Report:
             kind, name = name["kind"], f"{metadata.get('namespace') or ''}/{metadata['name']}".lstrip("/")
         self._entries.setdefault((action, reason), []).append((kind, f"{name}: {detail}" if detail else name))
 
+    def about(self, kind: str) -> list[str]:
+        """The names of that kind's objects, with their details."""
+        return [name for entries in self._entries.values() for own, name in entries if own == kind]
+
     def summary(self) -> Iterator[str]:
         for action, reason, entries in self._sorted():
             counts = Counter(kind for kind, _ in entries if kind)

@@ -3,10 +3,14 @@
 import sys
 import sysconfig
 import traceback
+from collections.abc import Callable, Coroutine, Generator
 from pathlib import Path
 from types import TracebackType
+from typing import TypeVar
 
 from kajitori.scheduler.framework import PluginError
+
+T = TypeVar("T")
 
 
 class RunFailed(Exception):
@@ -27,6 +31,13 @@ class failing_as:
             raise RunFailed(f"{str(error).partition(': ')[0]}: {described(error.__cause__)}") from None
         if isinstance(error, Exception) and not isinstance(error, RunFailed):
             raise RunFailed(f'{self._kind} "{self._name}": {described(error)}') from None
+
+
+def check_ran(method: Callable[[T], object], argument: T) -> None:
+    """Call a method whose result is not used. Raises TypeError if the call did not run its body."""
+    if isinstance(result := method(argument), Coroutine | Generator):
+        result.close()
+        raise TypeError(f"{method.__name__}() did not run: define it without `async` and `yield`")
 
 
 def described(error: BaseException) -> str:

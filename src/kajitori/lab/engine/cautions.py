@@ -6,6 +6,8 @@ from collections.abc import Iterator, Sequence
 from kajitori.lab.engine.backend import START_S, node_objects
 from kajitori.lab.engine.ledger import JobRecord, Ledger
 from kajitori.lab.engine.owner import RESTARTS_MAX, Owner
+from kajitori.lab.inputs.experiment import Experiment
+from kajitori.lab.inputs.policies import Policy
 from kajitori.lab.queues.capacity import Shapes
 from kajitori.scheduler.framework import Cluster, Filter
 from kajitori.scheduler.model.match_counts import MatchCounts
@@ -32,6 +34,20 @@ def never_fitting(ledger: Ledger, filters: Sequence[Filter]) -> Iterator[str]:
             by_reason.setdefault(reason, []).append(owner)
     for reason, owners in sorted(by_reason.items(), key=lambda item: -len(item[1]))[:REASONS_MAX]:
         yield f"{_jobs(owners)} can never run: {reason}: change the requests or the nodes"
+
+
+def never_reached(
+    experiment: Experiment, policy: Policy, unarrived: int, ledger: Ledger, end_s: float
+) -> Iterator[str]:
+    """The parts of the experiment that lie after the end of the run."""
+    end = f"the run ended at {end_s:g} s"
+    if unarrived and not ledger.jobs:
+        yield f"{end}, before the first arrival: raise `duration`, or lower `start`"
+    for number, failure in enumerate(experiment.failures):
+        if failure.at_s > experiment.duration_s:
+            yield f"{end}, before events[{number}]: raise `duration`, or lower `at`"
+    if policy.step and policy.step_every_s > experiment.duration_s:
+        yield f"{end}, before the first step: raise `duration`, or lower `every`"
 
 
 def about_restarts(ledger: Ledger, owner: Owner) -> Iterator[str]:

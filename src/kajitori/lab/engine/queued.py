@@ -10,7 +10,7 @@ from kajitori.lab.demand import Request, request_of
 from kajitori.lab.engine.fast import FastBackend
 from kajitori.lab.engine.ledger import PREEMPTED, JobRecord, Ledger
 from kajitori.lab.engine.owner import Owner
-from kajitori.lab.errors import failing_as
+from kajitori.lab.errors import check_ran, failing_as
 from kajitori.lab.inputs.arrivals import TICK_S
 from kajitori.lab.inputs.code import Recipe
 from kajitori.lab.jobs import Job
@@ -85,7 +85,7 @@ class QueueBackend(FastBackend):
                 self._nodes_revision = revision
                 self._queue.nodes_changed()
             self._admit()
-            self._policy.schedule(self._queue)
+            check_ran(self._policy.schedule, self._queue)
         self._has_news = False
 
     def _admit(self) -> None:
@@ -97,6 +97,11 @@ class QueueBackend(FastBackend):
         record = self._ledger.open[uid]
         record.last_rejection = self._queue.rejections.get(record.owner.job, NOT_STARTED)
         await super().drop(uid)
+
+    @property
+    def left_waiting(self) -> list[Job]:
+        """The waiting jobs, if none runs. Each of them would fit by its requests."""
+        return [] if self._queue.running else self._queue.waiting
 
     def close(self) -> None:
         for record in self._ledger.open.values():

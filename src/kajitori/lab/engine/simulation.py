@@ -11,7 +11,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.objects.gpus import WHOLE
 from kajitori.kit.clock import VirtualClock
 from kajitori.lab.engine.backend import NO_BACKOFF, START_S, Backend
-from kajitori.lab.engine.cautions import about_restarts, never_fitting
+from kajitori.lab.engine.cautions import about_restarts, never_fitting, never_reached
 from kajitori.lab.engine.driver import Driver, NodeEvent
 from kajitori.lab.engine.fast import FastBackend
 from kajitori.lab.engine.ledger import Ledger
@@ -19,7 +19,7 @@ from kajitori.lab.engine.owner import Owner
 from kajitori.lab.engine.queued import QueueBackend
 from kajitori.lab.engine.stepping import ClusterControl, Step
 from kajitori.lab.errors import RunFailed as RunFailed
-from kajitori.lab.errors import described, failing_as
+from kajitori.lab.errors import check_ran, described, failing_as
 from kajitori.lab.inputs.arrivals import Workload
 from kajitori.lab.inputs.experiment import FAST, Experiment
 from kajitori.lab.inputs.policies import Policy
@@ -107,6 +107,7 @@ async def _simulate(
     window_s = study.window.from_s, driver.last_arrival_s if study.window.ends_at_last_arrival else study.window.until_s
     run = measure(policy.name, seed, ledger, workload.mix, driver.last_arrival_s, end_s, window_s)
     run.warnings += [*policy.warnings, *never_fitting(ledger, profile.filters), *about_restarts(ledger, owner)]
+    run.warnings += never_reached(experiment, policy, len(workload.arrivals) - driver.arrived, ledger, end_s)
     run.warnings += _warnings(experiment, policy, backend, ledger, run)
     add_own_metrics(run, study.metrics)
     return run
@@ -121,6 +122,12 @@ def _warnings(
         yield "the run ended while pods were waiting for a timer of the policy: to wait longer, set `duration`"
     if isinstance(backend, QueueBackend) and backend.preemptions and ledger.model and ledger.model.resumes is None:
         yield "the jobs that the queue policy preempted lost their work: set `jobProgress: {resume: true}`, or `false`"
+    left = backend.left_waiting if isinstance(backend, QueueBackend) and not ledger.has_endless_timers else []
+    if left and (experiment.duration_s == math.inf or not any(each.job.held_s for each in ledger.jobs)):
+        yield (
+            f"the run ended on idle nodes with waiting jobs ({len(left):,}, first {left[0].namespace}/{left[0].name}): "
+            "a queue policy must call queue.start(job); `last_rejection` in pods/ has the reasons"
+        )
     is_built_in = policy.queue and policy.queue.kind in QUEUE_POLICIES.values()
     if is_built_in and len({each.job.priority for each in ledger.jobs}) > 1:
         yield "the built-in queue policies ignore the priorities of pods: use job.priority in a rank() of your own"
@@ -128,7 +135,7 @@ def _warnings(
 
 def _step(name: str, step: Step, control: ClusterControl) -> None:
     with failing_as("step", name):
-        step.step(control)
+        check_ran(step.step, control)
 
 
 def _model(model: WorkModel | None, policy: Policy) -> WorkModel | None:

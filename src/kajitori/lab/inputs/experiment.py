@@ -22,6 +22,7 @@ from kajitori.lab.inputs.policies import DEFAULT, Policy, entry_of
 from kajitori.lab.inputs.presentation import Presentation, read_presentation
 from kajitori.lab.inputs.snapshot import Snapshot
 from kajitori.lab.inputs.study import STUDY_FIELDS, Study, read_study
+from kajitori.lab.jobs import SpeedTable
 from kajitori.scheduler.framework import Bind, Permit, PreBind
 from kajitori.scheduler.model.tie_break import Rule
 from kajitori.sim.groups import NODES_MAX, NodeShape, read_groups
@@ -154,6 +155,12 @@ class _Reader:
             raise document.error("workload", "required: a list such as [{count: 100, cpu: 1, duration: 5m}]")
         sources = [snapshot, *sources] if snapshot else sources
         study = read_study(document, Code(self._directory, self._files), policies, nodes, sources, seeds)
+        if (
+            study.model
+            and isinstance(speed := study.model.speed, SpeedTable)
+            and max(speed.across_nodes, speed.across_zones) > 1
+        ):
+            self._notes.append("jobProgress.speed: a factor above 1 makes a spread gang faster; for 90 %, write 0.9")
         for path in self._files:
             self._note(path)
         return Experiment(

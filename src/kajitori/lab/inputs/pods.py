@@ -2,7 +2,7 @@
 
 import math
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import NamedTuple
@@ -94,6 +94,7 @@ class PodSource:
             replaced = {*self._draws, *(["arrival"] if self._every else [])}
             self._trace, self._others, self.notes, known = read_pods(entry, trace, replaced)
             self._keep_first_rows(entry)
+            self.notes += (f"{trace.name}: {each}" for each in self._omissions(entry))
         if entry.has("arrivalScale"):
             if self._every or "arrival" not in self._trace:
                 raise entry.error("arrivalScale", "needs the trace's own arrivals: map `arrival`, and remove `every`")
@@ -136,6 +137,15 @@ class PodSource:
             mean = self._trace["gpus"].mean() if "gpus" in self._trace else 0
             if not mean or self._target_milli / mean > PODS_MAX:
                 raise entry.error("fillGpusTo", f"the trace has too few GPU requests to reach this in {PODS_MAX} pods")
+
+    def _omissions(self, entry: Section) -> Iterator[str]:
+        given = {*self._trace, *entry.fields}
+        if entry.has("count") and self._count < entry.fields["count"]:
+            yield f"count is {entry.fields['count']:,}, but only {self._count:,} rows were read"
+        if "duration" not in given:
+            yield "its pods run forever, because they have no run time: map or set `duration`"
+        if not given & {"cpu", "memory", "gpus", "resources"}:
+            yield "its pods request nothing, so they hardly ever wait: map or set `cpu`, `memory` or `gpus`"
 
     def _check_template(self, entry: Section) -> None:
         def error(place: str, why: str) -> BadConfiguration:

@@ -2,7 +2,7 @@
 
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from itertools import product
 from typing import Any
@@ -28,9 +28,25 @@ def read_points(document: Section) -> list[Parameters]:
             raise sweep.error(name, "must be a list of different values, such as [1, 2, 4]")
         if substituted(document, {name: None}).fields == document.fields:
             raise sweep.error(name, f"is not used: write ${name} in place of a value, as in `count: ${name}`")
+    for name, each in document.fields.items() if sweep.fields else ():
+        if name not in _NOT_SWEPT and (text := next(_unreplaced(each, sweep.fields), None)):
+            known = ", ".join(f"${parameter}" for parameter in sweep.fields)
+            raise document.error(name, f"{text!r} would not be replaced: use one of {known} as a whole value")
     if (points := math.prod(map(len, sweep.fields.values()))) > POINTS_MAX:
         raise document.error("sweep", f"has {points:,} combinations: use at most {POINTS_MAX}")
     return [dict(zip(sweep.fields, values, strict=True)) for values in product(*sweep.fields.values())]
+
+
+def _unreplaced(given: Any, names: Collection[str]) -> Iterator[str]:
+    """The texts that look like a parameter, but are misspelled or contain more."""
+    if isinstance(given, dict | list):
+        for each in given.values() if isinstance(given, dict) else given:
+            yield from _unreplaced(each, names)
+        yield from (key for key in given if isinstance(given, dict) and key in [f"${name}" for name in names])
+    elif isinstance(given, str) and given not in [f"${name}" for name in names]:
+        mentioned = re.findall(r"\$\{?([A-Za-z]\w*)", given)
+        if any(name in names or given == f"${name}" for name in mentioned):
+            yield given
 
 
 def substituted(document: Section, parameters: Parameters) -> Section:

@@ -32,6 +32,8 @@ class TenantUsage(Tracker):
 
 def checked_weights(weights: Mapping[str, float] | None) -> dict[Hashable, float]:
     """The weight of each tenant. Raises ValueError."""
+    if not isinstance(weights or {}, Mapping):
+        raise ValueError("weights must map tenants to numbers, as in {research: 2}")
     found: dict[Hashable, float] = {str(tenant): float(weight) for tenant, weight in (weights or {}).items()}
     if not all(0 < weight < math.inf for weight in found.values()):
         raise ValueError("weights must be more than 0")

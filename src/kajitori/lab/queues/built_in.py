@@ -2,7 +2,9 @@
 
 import math
 from bisect import bisect_right
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping
+from numbers import Real
+from typing import Any
 
 from kajitori.lab.inputs.arrivals import TICK_S
 from kajitori.lab.jobs import Job
@@ -83,10 +85,15 @@ class Las(QueuePolicy):
 
     name = "las"
 
-    def __init__(self, thresholds: Sequence[float] = (3200,), sized: bool = True) -> None:
+    def __init__(self, thresholds: Iterable[Any] = (3200,), sized: bool = True) -> None:
+        is_list = isinstance(thresholds, Iterable) and not isinstance(thresholds, str | Mapping)
+        if not is_list or not all(
+            isinstance(each, Real) and each is not True and 0 < float(each) < math.inf for each in thresholds
+        ):
+            raise ValueError("thresholds must be a list of numbers above 0, in seconds and without a unit")
+        if sized not in (True, False):
+            raise ValueError("sized must be true or false, without quotes")
         self.levels, self.sized = [0.0, *sorted(map(float, thresholds))], sized
-        if not all(0 < each < math.inf for each in thresholds):
-            raise ValueError("thresholds must be a list of numbers above 0")
 
     def width(self, job: Job) -> float:
         return (job.size.gpu_milli or job.size.cpu_milli or 1000) / 1000 if self.sized else 1.0

@@ -22,6 +22,7 @@ class Reservation:
     spare: Size
     """The total that is free beside the job at that time."""
     capacity: Capacity
+    made_s: float
 
 
 class Placer:

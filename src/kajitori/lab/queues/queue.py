@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
-from operator import attrgetter, itemgetter
+from operator import attrgetter, itemgetter, ne
 from typing import Any, ClassVar, Protocol
 
 from kajitori.api.objects.gpus import GPU_MILLI
@@ -112,6 +112,8 @@ class Queue:
         shape = entry[3]
         if beside and preempting:
             raise ValueError("start() got both preempting and beside: preempt first, and then make the reservation")
+        if beside and beside.made_s != self.now_s:
+            raise ValueError("start() got a reservation of an earlier instant: call reserve() in each schedule()")
         kept = beside if beside and job.expected_end_s > beside.time_s else None
         if kept and not kept.spare.covers(job.size):
             self.rejections[job] = DELAYS
@@ -150,7 +152,7 @@ class Queue:
                 break
             time_s, free = max(time_s, end_s), free.plus(other.size)
             capacity.change(self._running[other], 1)
-        return Reservation(time_s, free.minus(job.size), capacity)
+        return Reservation(time_s, free.minus(job.size), capacity, self.now_s)
 
     def run_in_order(self) -> list[Job]:
         """Run the jobs with the smallest ranks that fit together, and preempt others for them. Returns those started.
@@ -266,7 +268,8 @@ class Queue:
 
     def _rank(self, job: Job) -> Any:
         rank = self._policy.rank(job)
-        if rank is None or not rank <= rank:
+        # A tuple takes a NaN for equal to itself. Looking into those of running jobs too would take too long.
+        if rank is None or not rank <= rank or (not job.nodes and type(rank) is tuple and any(map(ne, rank, rank))):
             raise TypeError(f"rank() returned {rank!r}: return a number, or a tuple of numbers")
         return rank
 
