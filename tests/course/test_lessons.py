@@ -54,6 +54,10 @@ async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson, t
         memory = {}
         for number in range(len(lesson.steps)):
             memory = await play(learner, lesson, number, memory)
+        texts = " ".join(text["en"] for step in lesson.steps for text in step.texts.values())
+        for command in re.findall(r"`((?:kubectl|kajitori|curl) [^`]*)`", texts):
+            if not re.search(r"\b[A-Z]{3,}\b| -w|^kubectl (rollout|logs)$", command):
+                assert "not available" not in (await learner.enter(command)).err, command
 
 
 def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():

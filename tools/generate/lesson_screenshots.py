@@ -20,7 +20,7 @@ MOMENTS = {
     "05-services": (
         "Services",
         0,
-        "kubectl expose deployment web --port=80 --target-port=8080; sleep 1; curl --repeat 6 web",
+        "kubectl expose deployment web --port=80 --target-port=8080; sleep 5; curl --repeat 6 web",
     ),
     "06-ingress": ("Ingress", 1, "curl shop.localhost/api/items"),
     "07-configmaps": ("ConfigMaps", 1, None),

@@ -186,7 +186,7 @@ class _Router:
             elif address_in(endpoint[0]):
                 failure = failed(Fault.TIMEOUT, f"nothing listens at {with_port(*endpoint)}")
             else:
-                failure = failed(Fault.UNKNOWN_HOST, f"there is no Service or host {endpoint[0]}")
+                failure = failed(Fault.UNKNOWN_HOST, f"the name {endpoint[0]} does not resolve: no Service has it")
         assert isinstance(failure, Response)
         return failure
 

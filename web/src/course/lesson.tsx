@@ -48,6 +48,7 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
         const isRunning = run !== "" && run === (started || lesson.run) && step < lesson.steps.length;
         if (isRunning && !starting.isBusy)
           return <Steps key={run} lesson={lesson} next={next} onLost={lose} onRestart={() => start(lesson)} />;
+        if (lesson.missing === "etcd") return <Reading lesson={lesson} />;
         return (
           <div class="course-body">
             <Prose text={lesson.summary} />
@@ -81,6 +82,30 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
   );
 }
 
+/** Without members to stop, the lesson is read beside the recording. */
+function Reading({ lesson }: { lesson: Lesson }) {
+  return (
+    <div class="course-body">
+      <a class="button primary" href={href(["etcd", "recording"])}>
+        {t("Watch a recording of it", "記録を再生する")}
+      </a>
+      {lesson.steps.map((step, place) => (
+        <section key={place} class="reading">
+          <h3>
+            <Line text={step.title} />
+          </h3>
+          <Prose text={step.explanation} />
+          <Prose text={step.outcome} />
+        </section>
+      ))}
+      <section class="reading">
+        <h3>{t("Try it yourself", "自分で試すには")}</h3>
+        <Requirements lesson={lesson} />
+      </section>
+    </div>
+  );
+}
+
 function Requirements({ lesson }: { lesson: Lesson }) {
   const options = `--nodes ${Math.max(3, lesson.nodes)}${lesson.etcd ? ` --etcd ${lesson.etcd}` : ""}`;
   const needs =
@@ -101,11 +126,6 @@ function Requirements({ lesson }: { lesson: Lesson }) {
     : t(" This command starts one, without root:", "次のコマンドで起動できます（root権限は不要です）。");
   return (
     <>
-      {lesson.missing === "etcd" && (
-        <a class="button primary" href={href(["etcd", "recording"])}>
-          {t("Watch a recording of it", "記録を再生する")}
-        </a>
-      )}
       <p>
         {needs}
         {where}

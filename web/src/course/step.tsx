@@ -5,7 +5,7 @@ import type { Lesson, LessonStep } from "../api/course-types";
 import { useCall } from "../api/use-call";
 import { t } from "../lib/text";
 import { Icon } from "../ui/icon";
-import { Notes } from "../ui/layout";
+import { Notes, Scroller } from "../ui/layout";
 import { ProblemNote } from "../ui/status";
 import { commandsEnded, openFile, putOnPrompt } from "../workbench";
 import { files } from "../workbench/files";
@@ -39,7 +39,7 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
   }, []);
   return (
     <>
-      <div class="course-body">
+      <Scroller class="course-body" label={`${t("Step", "ステップ")} ${place + 1}`}>
         <h3 ref={heading} tabIndex={-1}>
           <Line text={step.title} />
         </h3>
@@ -77,7 +77,7 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
             {!isDone && <Help step={step} solution={data?.solution ?? ""} />}
           </>
         )}
-      </div>
+      </Scroller>
       <div class="outcome" aria-live="polite">
         {isDone && (
           <div>
@@ -114,11 +114,13 @@ function Check(props: { check: LessonStep["checks"][0]; isMet: boolean; input: s
             id={id}
             value={input}
             maxLength={200}
+            placeholder={t("Enter it here", "ここに入力")}
             readOnly={!onInput}
             autocomplete="off"
             spellcheck={false}
             onInput={(event) => onInput?.(event.currentTarget.value)}
           />
+          {input && !isMet && <small>{t("This does not match yet.", "まだ一致していません。")}</small>}
         </span>
       ) : (
         <Line text={check.text} />

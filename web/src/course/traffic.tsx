@@ -67,8 +67,8 @@ export function Traffic({ url, namespace }: { url: string; namespace: string }) 
       {error && <ProblemNote problem={error} />}
       <small class="muted">
         {t(
-          `The last ${sum(batches.flat())} of ${count(sent)} simulated requests; ${count(failed)} failed in all.`,
-          `模擬リクエスト${count(sent)}件のうち、直近${sum(batches.flat())}件の内訳（失敗は累計${count(failed)}件）`,
+          `The last ${sum(batches.flat())} simulated requests. In all, ${count(failed)} of ${count(sent)} failed.`,
+          `直近${sum(batches.flat())}件の模擬リクエスト（累計${count(sent)}件中、失敗${count(failed)}件）`,
         )}
         {groups.length > BARS_MAX && t(` Only ${BARS_MAX} pods are shown.`, `（${BARS_MAX}個のPodのみ表示）`)}
       </small>

@@ -44,8 +44,8 @@ steps:
     expression: '"hello" in configmaps'
   solution: kubectl create configmap hello
   outcome:
-    en: The invalid request changed nothing. The valid one is now under **Latest writes** on the overview.
-    ja: 不正なリクエストでは、何も変更されませんでした。受理された書き込みは、概要ページの**最近の書き込み**に表示されています。
+    en: The invalid request changed nothing. The valid one is now on the page **History**.
+    ja: 不正なリクエストでは、何も変更されませんでした。受理された書き込みは、**変更履歴**ページで確認できます。
 - title: {en: Find it in the store, ja: 保存されたオブジェクトを見る}
   explanation:
     en: |

@@ -95,7 +95,7 @@ steps:
 - title: {en: The shop does not start, ja: shopが起動しない}
   explanation:
     en: |
-      Five applications are broken, each in another way. Investigate in this order:
+      Five applications are broken, each for a different reason. Investigate in this order:
 
       - `kubectl get pods` shows the symptom.
       - `kubectl describe` shows the state and the events.

@@ -9,9 +9,9 @@ steps:
 - title: {en: Find the leader, ja: リーダーを見つける}
   explanation:
     en: |
-      This cluster is stored in three real etcd processes, called **members**. They agree on the order of all writes with the **Raft** algorithm. One member is the elected **leader**, and the others are **followers**.
+      etcd keeps a copy of the cluster's data in each of its **members**, here three real processes. They agree on the order of all writes with the **Raft** algorithm. One member is the elected **leader**, and the others are **followers**.
     ja: |
-      このクラスターのデータは、本物の3つのetcdプロセス（**メンバー**）に保存されています。メンバーは**Raft**というアルゴリズムで、すべての書き込みの順序について合意します。選挙で選ばれた1つが**リーダー**になり、残りは**フォロワー**になります。
+      etcdは、クラスターのデータを複数の**メンバー**（ここでは本物の3つのプロセス）に複製して保存します。メンバーは**Raft**というアルゴリズムで、すべての書き込みの順序について合意します。選挙で選ばれた1つが**リーダー**になり、残りは**フォロワー**になります。
   task:
     en: Which member is the leader now? Then run `kubectl create configmap first`, and watch the commit index.
     ja: 現在のリーダーはどのメンバーですか？　確認したら`kubectl create configmap first`を実行して、コミットインデックスの変化を見てみましょう。
@@ -61,9 +61,12 @@ steps:
   - text: {en: There is no quorum and no leader, ja: クォーラムが失われ、リーダーがいない}
     expression: '!etcd.quorum && etcd.leader == ""'
   outcome:
-    en: The commit index stands still. Running pods would keep running, but nothing can be scheduled, scaled or healed. Try the write before you continue.
-    ja: コミットインデックスが止まりました。実行中のPodは動き続けますが、スケジューリングもスケーリングも自己修復もできません。次へ進む前に、書き込みを試してみてください。
+    en: The commit index stands still. Running pods would keep running, but nothing can be scheduled, scaled or healed.
+    ja: コミットインデックスが止まりました。実行中のPodは動き続けますが、スケジューリングもスケーリングも自己修復もできません。
 - title: {en: Recover, ja: 復旧する}
+  explanation:
+    en: A member that returns reads its log from disk, and gets the entries that it has missed from the leader. Only a member that has all committed entries can win an election.
+    ja: 復帰したメンバーは、ディスクから自分のログを読み込み、足りないエントリーをリーダーから受け取ります。選挙に勝てるのは、コミット済みのエントリーをすべて持つメンバーだけです。
   task:
     en: Start one member, and create the ConfigMap `fourth`. Then start the last one, and watch it catch up.
     ja: メンバーを1つ起動して、ConfigMap `fourth`を作成しましょう。その後、最後のメンバーも起動して、ログが追いつく様子を見てください。
