@@ -7,7 +7,9 @@ import yaml
 
 from kajitori.configuration.section import BadConfiguration
 from kajitori.course.catalogue import built_in, lesson_files, read_lessons, with_built_in
+from kajitori.course.expressions import VARIABLES
 from kajitori.course.lesson import read_lesson
+from tools.harness.cluster import ROOT
 
 CHECK = {"text": "A pod", "expression": "size(pods) > 0"}
 STEP = {"title": "One", "task": {"ja": "課題"}, "checks": [CHECK]}
@@ -82,3 +84,10 @@ def test_unusable_files_are_rejected_or_reported(tmp_path):
     problems = []
     assert len(read_lessons([(Path("1"), text()), (Path("2"), text()), (Path("3"), "")], problems)) == 1
     assert "1 is also named 'a'" in problems[0] and problems[1].startswith("3: ")
+
+
+@pytest.mark.parametrize("page", ["writing-lessons.md", "ja/writing-lessons.md"])
+def test_the_manual_has_a_valid_example_and_names_every_variable(page):
+    manual = (ROOT / "docs" / page).read_text("utf-8")
+    assert read_lesson(Path(page), manual.split("```yaml\n")[1].partition("```")[0]).name == "jobs"
+    assert [name for name in VARIABLES if f"`{name}`" not in manual] == []

@@ -6,10 +6,12 @@ import pytest
 
 from kajitori.course.catalogue import BUILT_IN, built_in, lesson_files, read_lessons
 from tests.support.course import WAIT_S, learning
+from tools.harness.cluster import ROOT
 
 pytestmark = pytest.mark.anyio
 IDLE_S = 40
 """Longer than anything that the cluster does by itself after a step."""
+EXAMPLES = read_lessons(lesson_files([ROOT / "examples/lessons"]))
 JAPANESE = re.compile("[ぁ-んァ-ン一-龠]")
 
 
@@ -47,9 +49,11 @@ async def play(learner, lesson, number, memory):
     return {"value": result["remembered"]}
 
 
-@pytest.mark.parametrize("lesson", [each for each in built_in() if not each.etcd], ids=lambda each: each.name)
+@pytest.mark.parametrize(
+    "lesson", [each for each in (*built_in(), *EXAMPLES) if not each.etcd], ids=lambda each: each.name
+)
 async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson, tmp_path):
-    async with learning(tmp_path) as learner:
+    async with learning(tmp_path, EXAMPLES) as learner:
         await learner.start(lesson.name)
         memory = {}
         for number in range(len(lesson.steps)):

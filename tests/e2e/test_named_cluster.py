@@ -45,6 +45,7 @@ def resolves(cluster: NamedCluster, forward: str, name: str) -> None:
 def test_ports_are_forwarded_with_etcd_and_both_families(new_cluster: NamedCluster) -> None:
     cluster, space = new_cluster, Space(new_cluster, "default")
     cluster.up("--nodes=2", "--store=etcd", "--cluster-domain=corp.test", "--pod-cidr=fd00:10:244::/56,10.244.0.0/16")
+    assert '"leader":"node-1"' in cluster.kubectl("get", "--raw=/etcd/members")
     small_web.deploy(cluster)
     listeners = [{"name": "tcp", "protocol": "TCP", "port": 7001}, {"name": "udp", "protocol": "UDP", "port": 7002}]
     routes = {"TCPRoute": ("default", "web", 80), "UDPRoute": ("kube-system", "kube-dns", 53)}

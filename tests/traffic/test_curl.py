@@ -1,6 +1,11 @@
 """`curl` follows the cluster's objects, and fails as the real one would."""
 
+import asyncio
 import random
+import re
+import shutil
+import socket
+import subprocess
 from collections import Counter
 
 import pytest
@@ -141,6 +146,19 @@ async def test_a_pod_responds_with_the_environment_of_its_start(tmp_path):
         await learner.client.delete(core.POD, first["metadata"]["name"], "lesson-configmaps")
         await learner.clock.advance(20)
         assert {line.split()[0] for line in (await learner.do("curl --repeat 100 web")).splitlines()} == {"old", "new"}
+
+
+@pytest.mark.skipif(not shutil.which("curl"), reason="curl is not installed")
+async def test_a_closed_port_fails_as_in_the_real_curl(learner):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        url = f"http://127.0.0.1:{closed.getsockname()[1]}/"
+        real = await asyncio.to_thread(
+            subprocess.run, ["curl", "-q", "-sS", "--noproxy", "*", url], capture_output=True, text=True
+        )
+    ours = await learner.enter(f"curl -sS {url}")
+    assert ours.code == real.returncode == 7
+    assert re.split(" after |: Con", real.stderr)[0] == ours.err.partition(" after ")[0]
 
 
 def test_a_service_chooses_evenly():

@@ -94,6 +94,11 @@ class LocalMembers:
                 raise CommandError(f"--etcd: the member {name} does not start: {last_words(self._log(name))}")
             await self._clock.sleep(POLL_S)
 
+    async def close_without_quorum(self) -> None:
+        """Lets a cluster end at once, whose requests would otherwise wait for their timeouts."""
+        if not (await self._raft.read())["quorum"]:
+            await self.close()
+
     async def close(self) -> None:
         """Calls that wait for a quorum end when the members do."""
         await asyncio.gather(self.storage.close(), *map(self.stop, self._ports))

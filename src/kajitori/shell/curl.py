@@ -27,8 +27,8 @@ The route is that of the cluster's objects. The response is simulated, and nothi
 """
 _FAULTS = {
     Fault.UNKNOWN_HOST: (6, "Could not resolve host: {0.host}"),
-    Fault.NO_CONNECTION: (7, "Failed to connect to {0.host} port {0.port}: Couldn't connect to server"),
-    Fault.TIMEOUT: (28, "Failed to connect to {0.host} port {0.port}: Timeout was reached"),
+    Fault.NO_CONNECTION: (7, "Failed to connect to {0.host} port {0.port} after 0 ms: Couldn't connect to server"),
+    Fault.TIMEOUT: (28, "Failed to connect to {0.host} port {0.port} after 0 ms: Timeout was reached"),
     Fault.NOT_SIMULATED: (2, "this request is not available here"),
 }
 

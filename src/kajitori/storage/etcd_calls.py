@@ -236,6 +236,8 @@ class Calls:
             key=begin, range_end=end, start_revision=max(after, 0) + 1, prev_kv=True, fragment=True
         )
         await self._chosen()
+        if self.closed is not None:
+            raise self.closed
         member = self.members.chosen
         call = self.members.channel().stream_stream(
             "/etcdserverpb.Watch/Watch",

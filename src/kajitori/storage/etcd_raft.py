@@ -38,7 +38,7 @@ class RaftState:
 
     async def _call(self, place: str, method: str, request: Any, response: Any) -> Any:
         """None without a response."""
-        with suppress(grpc.aio.AioRpcError):
+        with suppress(grpc.aio.AioRpcError, grpc.aio.UsageError):  # the second is that of a closed channel
             if place:
                 path = f"/etcdserverpb.{method}"
                 return await self._channels.call_to(place, path, request, response.FromString, RESPONSE_S)

@@ -1,5 +1,5 @@
 /** The editor pane. Every key saves the file. */
-import { useCallback, useState } from "preact/hooks";
+import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { canWrite } from "../api/cluster";
 import { IS_PLAYGROUND } from "../lib/site";
 import { isStorageFull } from "../lib/storage";
@@ -17,6 +17,11 @@ export default function EditorPane() {
   const [dialog, setDialog] = useState<"" | "new" | "delete">("");
   const close = () => setDialog("");
   const save = useCallback((text: string) => name && writeFile(name, text), [name]);
+  const tabs = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (name)
+      tabs.current?.querySelector("[aria-pressed=true]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
+  }, [name]);
   const apply = shellLine(["kubectl", "apply", "-f", name ?? ""]);
   const problem = isStorageFull.value
     ? t(
@@ -27,7 +32,7 @@ export default function EditorPane() {
   return (
     <section class="pane editor-pane" aria-label={t("Editor", "エディター")}>
       <div class="pane-bar">
-        <div class="file-tabs">
+        <div class="file-tabs" ref={tabs}>
           {names.map((each) => (
             <button key={each} type="button" class="tab" aria-pressed={each === name} onClick={() => openFile(each)}>
               {each}

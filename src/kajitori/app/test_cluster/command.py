@@ -85,8 +85,8 @@ async def _run(
         cluster = await stack.enter_async_context(
             scratch_cluster(keys, used, nodes=nodes, apiserver=flags, is_copy=copy is not None, paths=paths)
         )
-        if members:  # the cluster ends at once, also without a quorum
-            stack.push_async_callback(members.close)
+        if members:
+            stack.push_async_callback(members.close_without_quorum)
         gc.freeze()
         gc.enable()
         keys.write_kubeconfig(kubeconfig, cluster.port)

@@ -53,7 +53,7 @@ steps:
     url: http://web
     expression: size(responses) >= 2 && responses.all(r, r.status == 200)
   remember: configmaps.settings.data.GREETING
-  solution: kubectl create configmap settings --from-literal=GREETING=Hello
+  solution: kubectl create configmap settings --from-literal=GREETING=Welcome
   outcome:
     en: The pods have started, and respond with your greeting. The image has not changed.
     ja: Podが起動し、設定した挨拶を返すようになりました。イメージは変更していません。
