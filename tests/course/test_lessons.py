@@ -16,7 +16,7 @@ JAPANESE = re.compile("[ぁ-んァ-ン一-龠]")
 
 
 def words_of(output):
-    """What a learner could read off the output, including the number of a table's rows."""
+    """The words that a learner could read off the output, and the number of rows in a table."""
     return list(dict.fromkeys([*re.findall(r"[\w.-]+", output), str(len(output.splitlines()) - 1)]))
 
 

@@ -23,7 +23,7 @@ _NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,48}[a-z0-9])?").fullmatch
 _FILE_NAME = re.compile(r"\w[\w.-]{0,99}").fullmatch
 
 Text = Mapping[str, str]
-"""By language. A text for all languages has the key ""."""
+"""Maps a language to the text. A text for all languages has the key ""."""
 
 
 @dataclass(frozen=True, slots=True)

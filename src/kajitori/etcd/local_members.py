@@ -74,7 +74,7 @@ class LocalMembers:
                 )
 
     async def stop(self, name: str) -> None:
-        """As in a crash: on SIGTERM, a leader would hand over without an election timeout. Raises NotFound."""
+        """Kills the member: on SIGTERM, a leader would hand over without an election timeout. Raises NotFound."""
         self._check(name)
         async with self._changing:
             if process := self._processes.pop(name, None):

@@ -33,7 +33,7 @@ from kajitori.why.view import Unreadable, View
 
 _SERVICE_NAME = "kubernetes.io/service-name"
 _CLIENT_IPS = {False: "192.0.2.254", True: "2001:db8::fe"}
-"""By whether the server has an IPv6 address. They are from the ranges for documentation."""
+"""The address of the terminal, for a server without and with IPv6. Both are from the ranges for documentation."""
 Endpoint = tuple[str, int]
 
 
