@@ -104,6 +104,8 @@ class Pipeline:
             # A write that may have been done already must not be repeated blindly.
             retry = None if isinstance(error, OutcomeUnknown) else {"retryAfterSeconds": 1}
             response = status_response(ServiceUnavailable(str(error), retry))
+        except NotImplementedError as error:
+            response = status_response(InternalError(f"Internal error occurred: {error}"))
         except asyncio.CancelledError:
             self._metrics.aborted(info, resource)
             raise

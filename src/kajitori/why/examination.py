@@ -80,6 +80,9 @@ class Examination:
             except Unreadable as error:
                 view.note(str(error))
                 view.has_gaps = True
+            except NotImplementedError as error:
+                view.note(f"the check {each.id} did not run: {error}")
+                view.has_gaps = True
             except (LookupError, TypeError, AttributeError, ValueError) as error:  # anyone may write a status
                 view.note(f"the check {each.id} could not interpret the object: {error!r}")
                 view.has_gaps = True

@@ -68,7 +68,7 @@ def test_the_substitutes_have_every_name_that_shipped_modules_use():
 
 def test_an_absent_library_can_be_named_but_not_called():
     assert absent.x509.Certificate | None
-    with pytest.raises(OSError, match="which the playground does not have"):
+    with pytest.raises(NotImplementedError, match="which the playground does not have"):
         try:
             absent.x509.load_pem_x509_certificate(b"")
         except absent.InvalidSignature:

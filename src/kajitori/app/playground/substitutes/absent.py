@@ -1,9 +1,8 @@
 """Stands for each module of a library that a browser has no use for, such as those for TLS and HTTP.
 
-Its names can be imported, and used in annotations and `except` clauses. Calling one raises OSError.
+Its names can be imported, and used in annotations and `except` clauses. Calling one raises NotImplementedError.
 """
 
-import errno
 from typing import Any, NoReturn
 
 
@@ -13,7 +12,7 @@ class _Absent(type):
 
     def __call__(cls, *arguments: object, **options: object) -> NoReturn:
         library = cls.__name__.partition(".")[0]
-        raise OSError(errno.ENOSYS, f"this needs the library {library}, which the playground does not have")
+        raise NotImplementedError(f"this needs the library {library}, which the playground does not have")
 
 
 def _named(parent: str, name: str) -> Any:
