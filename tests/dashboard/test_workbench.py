@@ -95,6 +95,10 @@ def test_files_are_bounded(api, files):
     assert api.post("/shell", {"text": "ls", "files": files})[0] == 400
 
 
-def test_a_read_only_dashboard_has_a_terminal(viewer):
-    body = Api(viewer).request("POST", "/shell", json.dumps({"text": "echo a > b"}))[2]
-    assert [json.loads(line) for line in body.splitlines()] == [{"files": {"b": "a\n"}}, {"exit": 0}]
+def test_the_terminal_of_a_read_only_dashboard_changes_only_files(viewer, cluster):
+    text = "kubectl get deployment web -o name > found; kubectl create configmap forbidden"
+    body = Api(viewer).request("POST", "/shell", json.dumps({"text": text, "namespace": "shop"}))[2]
+    files, error, end = (json.loads(line) for line in body.splitlines())
+    assert files == {"files": {"found": "deployment.apps/web\n"}}
+    assert "read-only" in error["stderr"] and end == {"exit": 1}
+    assert "forbidden" not in cluster.kubectl("-n", "shop", "get", "configmaps")

@@ -1,0 +1,194 @@
+"""The exported playground in Chromium, below a path of a plain file server. A start costs seconds, so all tests share
+one tab, and only the last ones load it again."""
+
+import base64
+import zlib
+
+import pytest
+import yaml
+from playwright.sync_api import expect
+
+from tests.support.dashboard import MARKUP, accessibility_faults, deployment, follow, press, shows, watched
+from tools.harness.dashboard import Terminal
+from tools.harness.playground import exported_site, new_tab, until_ready
+
+pytestmark = pytest.mark.slow
+PATTERNS = r"""
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: words.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {kind: Word, plural: words}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    schema:
+      openAPIV3Schema:
+        type: object
+        properties:
+          text: {type: string, pattern: '^(\p{Hiragana}+)+$'}
+          digits: {type: string, x-kubernetes-validations: [{rule: "self.findAll('[0-9]+') == ['1', '23']"}]}
+"""
+
+
+@pytest.fixture(scope="module")
+def site(browser):
+    with exported_site() as site:
+        yield site
+
+
+@pytest.fixture(scope="module")
+def started(browser, site):
+    """The tab, and what it showed and sent while it was loading."""
+    with new_tab(browser) as page:
+        held = []
+        page.context.route("**/kajitori.bin", lambda route: held.append(route), times=1)
+        page.goto(site.url)
+        with watched(page):
+            expect(page.get_by_role("progressbar")).not_to_have_attribute("value", "0")
+            faults = accessibility_faults(page)
+            held[0].continue_()
+            until_ready(page)
+        yield page, faults, dict(site.sent)
+
+
+@pytest.fixture
+def page(started):
+    with watched(started[0]):
+        yield started[0]
+
+
+@pytest.fixture
+def terminal(page):
+    return Terminal(page)
+
+
+def apply(terminal, manifest):
+    return terminal.run(f"kubectl apply -f - <<'END'\n{manifest}\nEND")
+
+
+def link_to(site, content):
+    return f"{site.url}#/?manifest={base64.urlsafe_b64encode(zlib.compress(content)).decode().rstrip('=')}"
+
+
+def test_the_start_shows_progress_and_downloads_at_most_15_mb(started, site):
+    _, faults, sent = started
+    assert faults == []
+    assert 5e6 < sum(sent.values()) <= 15e6
+    assert all(path.startswith("/courses/kubernetes%20101/") for path in sent)
+    licences = (site.directory / "licenses.txt").read_text().lower()
+    assert [name for name in ("pyodide", "numpy", "apsw", "pyyaml", "tzdata", "re2js") if name not in licences] == []
+
+
+def test_a_manifest_from_the_editor_runs_and_every_page_shows_it(page, terminal):
+    press(page, "Editor", ".dock-bar")
+    press(page, "New file", ".dock")
+    press(page, "Create", "dialog")
+    page.get_by_role("textbox", name="app.yaml").fill(yaml.safe_dump(deployment("web", 3)))
+    press(page, "Apply", ".editor-pane")
+    expect(terminal.output).to_contain_text("deployment.apps/web created")
+    assert "successfully rolled out" in terminal.run("kubectl rollout status deployment/web")
+    for name, text in (("Journey", "web"), ("History", "Created Deployment web"), ("Why", "No"), ("Overview", "web-")):
+        follow(page, name)
+        shows(page, text)
+    assert accessibility_faults(page) == []
+    press(page, "Dark theme", "header.top")
+    press(page, "日本語", "header.top")
+    assert accessibility_faults(page, "color-contrast") == []
+    press(page, "English", "header.top")
+
+
+def test_an_action_runs_its_command_and_a_watch_sees_it(page, terminal, site):
+    apply(terminal, yaml.safe_dump(deployment("cart", 1)))
+    terminal.start("kubectl get deployment cart --watch")
+    page.goto(f"{site.url}#/resources/deployments.apps/default/cart")
+    press(page, "Scale")
+    page.locator("dialog input").fill("4")
+    press(page, "Scale", "dialog")
+    shows(page, "deployment.apps/cart scaled", "Done", within="dialog")
+    page.keyboard.press("Escape")
+    expect(terminal.output).to_contain_text("4/4")
+    press(page, "Stop", ".dock")
+    expect(terminal.output).to_contain_text("^C")
+
+
+def test_regular_expressions_are_those_of_re2(terminal):
+    rejection = apply(terminal, PATTERNS.replace("self.findAll('[0-9]+')", "self.findAll('(?=a)')"))
+    assert "invalid or unsupported Perl syntax: `(?=`" in rejection
+    assert "created" in apply(terminal, PATTERNS)
+    terminal.run("kubectl wait --for=condition=Established crd/words.example.com")
+    word = "{apiVersion: example.com/v1, kind: Word, metadata: {name: a}, %s}"
+    assert "should match" in apply(terminal, word % f"text: {'あ' * 60}x")  # backtracking would never end
+    assert "failed rule" in apply(terminal, word % "digits: a1")
+    assert "created" in apply(terminal, word % "text: かじ, digits: a1b23")
+
+
+def test_what_needs_a_key_says_so(terminal):
+    secret = "{apiVersion: v1, kind: Secret, metadata: {name: tls}, stringData: {tls.crt: a, tls.key: b}}"
+    apply(terminal, secret)
+    terminal.run("kubectl create ingress secure --rule='secure.localhost/*=web:80,tls=tls'")
+    assert "did not run: this needs the library cryptography" in terminal.run("kajitori why ingress/secure")
+    review = "{apiVersion: authentication.k8s.io/v1, kind: TokenReview, metadata: {name: a}, spec: {token: a.b.c}}"
+    assert "which the playground does not have" in terminal.run(f"echo '{review}' | kubectl create -f -")
+    terminal.run("kubectl delete ingress secure")
+
+
+def test_the_worker_cannot_reach_another_origin(started, site):
+    """The other name of the test's own server is another origin."""
+    (worker,) = started[0].workers
+    blocked = """(url) => new Promise((resolve) => {
+        addEventListener("securitypolicyviolation", (event) => resolve(event.effectiveDirective));
+        new EventSource(url);
+    })"""
+    assert worker.evaluate(blocked, site.url.replace("127.0.0.1", "localhost")) == "connect-src"
+
+
+def test_a_shared_manifest_is_shown_as_text_and_applies_nothing(page, terminal, site):
+    terminal.run(f"echo '{{apiVersion: v1, kind: ConfigMap, metadata: {{name: gift}}}} # 舵 {MARKUP}' > gift.yaml")
+    if not page.locator(".editor-pane").count():
+        press(page, "Editor", ".dock-bar")
+    press(page, "gift.yaml", ".editor-pane")
+    press(page, "Share as a link", ".editor-pane")
+    link = page.get_by_role("textbox", name="Link").input_value()
+    page.keyboard.press("Escape")
+    page.goto(link)
+    shows(page, f"# 舵 {MARKUP}", "Nothing has been applied", within="dialog")
+    assert page.locator("[data-markup]").count() == 0 and accessibility_faults(page) == []
+    press(page, "Open as gift-2.yaml", "dialog")
+    assert "manifest" not in page.url
+    assert "NotFound" in terminal.run("kubectl get configmap gift")
+    assert terminal.run("kubectl apply -f gift-2.yaml") == "configmap/gift created\n"
+
+
+@pytest.mark.parametrize(("content", "cut"), [(b"#" * 100_001, 0), (b"\xff", 0), (b"kind: Pod", 3)], ids=range(3))
+def test_a_bad_link_is_rejected(page, site, content, cut):
+    link = link_to(site, content)
+    page.goto(link[: len(link) - cut])
+    shows(page, "The link is incomplete or too long", within="dialog")
+    page.keyboard.press("Escape")
+    expect(page.locator("dialog")).to_have_count(0)
+
+
+def test_a_second_tab_continues_the_cluster_on_the_same_view_and_reset_deletes_it(page, terminal, site):
+    apply(terminal, yaml.safe_dump(deployment("kept")))
+    terminal.run("kubectl rollout status deployment/kept; echo text > kept.txt; sleep 1.2")
+    pods = terminal.run(listing := "kubectl get pods -l app=kept -o jsonpath='{..uid} {..podIP}'")
+    terminal.run("kubectl create configmap last")
+    with page.context.new_page() as second:
+        second.goto(f"{site.url}#/history?namespace=default&resource=deployments.apps")
+        until_ready(second)
+        shows(page, "The cluster has moved to another tab")
+        shows(second, "Created Deployment kept")
+        other = Terminal(second)
+        assert other.run(listing) == pods
+        assert other.run("cat kept.txt; kubectl get configmap last -o name") == "text\nconfigmap/last\n"
+        assert "successfully" in other.run("kubectl scale deploy/kept --replicas=3; kubectl rollout status deploy/kept")
+        press(second, "Reset", "header.top")
+        with second.expect_navigation(url=site.url, wait_until="load"):
+            press(second, "Delete and start again", "dialog")
+        second.get_by_role("progressbar").wait_for()
+        until_ready(second)
+        assert other.run("ls; kubectl get deployments") == "No resources found in default namespace.\n"
