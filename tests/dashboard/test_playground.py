@@ -2,7 +2,12 @@
 one tab, and only the last ones load it again."""
 
 import base64
+import subprocess
+import sys
 import zlib
+from contextlib import closing
+from http.client import HTTPConnection
+from urllib.parse import urlsplit
 
 import pytest
 import yaml
@@ -81,6 +86,24 @@ def test_the_start_shows_progress_and_downloads_at_most_15_mb(started, site):
     assert all(path.startswith("/courses/kubernetes%20101/") for path in sent)
     licences = (site.directory / "licenses.txt").read_text().lower()
     assert [name for name in ("pyodide", "numpy", "apsw", "pyyaml", "tzdata", "re2js") if name not in licences] == []
+
+
+def test_the_command_serves_the_exported_files_and_no_others(site):
+    command = [sys.executable, "-m", "kajitori", "playground", "--no-browser", "--port=0"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            url = urlsplit(process.stdout.readline())
+            assert url.hostname == "127.0.0.1"
+            responses = []
+            for path in ("/", "/../pyproject.toml"):
+                with closing(HTTPConnection(url.netloc)) as connection:
+                    connection.request("GET", path)
+                    response = connection.getresponse()
+                    responses.append((response.status, response.read()))
+        finally:
+            process.terminate()
+    assert responses == [(200, (site.directory / "index.html").read_bytes()), (404, b"there is no such file\n")]
+    assert process.returncode == 0
 
 
 def test_a_manifest_from_the_editor_runs_and_every_page_shows_it(page, terminal):

@@ -11,7 +11,7 @@ from kajitori.shell.session import Exit, Shell
 
 FILES_MAX = 64
 CHARACTERS_MAX = 500_000
-"""Of all files together, which a browser's storage must hold. `web/src/workbench/files.ts` has the same bounds."""
+"""The size of all files, which a browser's storage must hold. `web/src/workbench/files.ts` has the same bounds."""
 
 
 def run(cluster: Cluster, params: Params, *, read_only: bool) -> AsyncGenerator[Object]:

@@ -13,7 +13,7 @@ POD = "/registry/core/pods/default/"
 
 
 def saved(*changes):
-    """What the page's database holds after these changes."""
+    """The content of the page's database after these changes."""
     records = {key: row for each in changes for key, row in each["records"].items()}
     document = {"revision": changes[-1]["revision"], "records": {key: row for key, row in records.items() if row}}
     return orjson.loads(orjson.dumps(document))

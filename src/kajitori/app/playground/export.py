@@ -15,6 +15,8 @@ import html
 import io
 import re
 import shutil
+import sys
+import sysconfig
 import tarfile
 import zipfile
 from collections.abc import Sequence
@@ -127,8 +129,12 @@ def _template(name: str) -> str:
 
 
 def _licences(files: Files) -> bytes:
-    installed = (path for library in contents.COPIED for path in metadata.files(library) or ())
+    installed = (path for library in ("kajitori", *contents.COPIED) for path in metadata.files(library) or ())
     files = files | {path.as_posix(): path.read_binary() for path in installed if _LICENCE.search(path.as_posix())}
+    # Pyodide's package has no licence files, and that of Python is the same in every release.
+    places = (Path(folder, "LICENSE.txt") for folder in (sysconfig.get_path("stdlib"), sys.base_prefix))
+    if python := next((path for path in places if path.exists()), None):
+        files["CPython/LICENSE"] = python.read_bytes()
     texts = [f"{name}\n\n".encode() + text.strip() for name, text in sorted(files.items()) if _LICENCE.search(name)]
     notice = _template("notice.txt").format(pyodide=PYODIDE.version, python=PYTHON).encode()
     return (b"\n\n" + b"-" * 80 + b"\n").join((notice, *texts)) + b"\n"

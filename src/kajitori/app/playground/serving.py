@@ -5,7 +5,7 @@ import socket
 import threading
 import webbrowser
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from http import HTTPStatus
 from pathlib import Path, PurePosixPath
 
@@ -15,7 +15,7 @@ from kajitori.app.playground.export import site
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.dashboard.assets import MEDIA_TYPES
-from kajitori.dashboard.server import REQUEST_S
+from kajitori.dashboard.server import CONNECTIONS_MAX, REQUEST_S
 from kajitori.kit.clock import SystemClock, within
 from kajitori.kit.http_messages import Failure, Request, Response, read_request, send_response
 from kajitori.kit.http_parser import BadMessage
@@ -37,12 +37,14 @@ def serve(port: int, show_url: Callable[[str], None], *, browser: bool, lessons:
 
 async def _serve(files: Files, listener: socket.socket, show_url: Callable[[str], None], browser: bool) -> None:
     async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with suppress(OSError, EOFError, BadMessage, Failure):
-            if request := await within(SystemClock(), REQUEST_S, read_request(reader)):
-                await send_response(writer, _response(files, request))
-        writer.close()
+        with closing(writer), suppress(OSError, EOFError, BadMessage, Failure):
+            if connections.locked():
+                return
+            async with connections:
+                if request := await within(SystemClock(), REQUEST_S, read_request(reader)):
+                    await send_response(writer, _response(files, request))
 
-    stopped = asyncio.Event()
+    stopped, connections = asyncio.Event(), asyncio.Semaphore(CONNECTIONS_MAX)
     signals.on_signal((signals.SIGINT, signals.SIGTERM), lambda _: stopped.set())
     server = await asyncio.start_server(respond, sock=listener)
     progress("The playground is served until Ctrl-C:")
