@@ -13,6 +13,7 @@ from playwright.sync_api import Page
 
 from kajitori.testing.pool import Cluster, ClusterPool
 from tools.generate.lesson_screenshots import shoot_lessons
+from tools.generate.playground_screenshots import shoot_playground
 from tools.harness.dashboard import SHOP, chromium, dashboard, signed_in
 
 DOCS = Path(__file__).parents[2] / "docs"
@@ -75,6 +76,8 @@ def main() -> None:
                     if file := (folder / f"{name}-{language}.png" if folder else PUBLISHED.get((name, language))):
                         shoot(page, url, file)
         shoot_lessons(browser, folder)
+        if folder is None:
+            shoot_playground(browser, {DOCS / "playground.png": LOOKS["en"], DOCS / "ja/playground.png": LOOKS["ja"]})
 
 
 if __name__ == "__main__":

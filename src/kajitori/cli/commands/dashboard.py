@@ -22,7 +22,7 @@ _EXAMPLES = (
     "--port", type=click.IntRange(0, 65535), default=0, metavar="PORT", help="Port on 127.0.0.1. [default: a free one]"
 )
 @click.option("--no-browser", is_flag=True, help="Only print the URL.")
-@click.option("--read-only", is_flag=True, help="Reject all changes, terminals and port forwarding.")
+@click.option("--read-only", is_flag=True, help="Reject all changes, terminals in pods and port forwarding.")
 @lessons_option
 @user_kubeconfig_options
 @data_dir_option
