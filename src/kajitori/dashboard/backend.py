@@ -1,4 +1,4 @@
-"""What a page can ask of one cluster, whatever carries its requests: `server`, or the playground's worker."""
+"""The calls of a page to one cluster, for both transports: `server`, and the playground's worker."""
 
 import asyncio
 import logging
@@ -22,7 +22,7 @@ from kajitori.why.explanation import WhyError
 
 _INVALID = (WhyError, YamlError, orjson.JSONDecodeError)
 ERRORS = (*_INVALID, NoJournal, StatusError, Disconnected, LookupError, TypeError, ValueError, AttributeError)
-"""What a call may raise. The last four come from a response of an unexpected shape."""
+"""The errors of a call. The last four come from a response of an unexpected shape."""
 
 log = logging.getLogger(__name__)
 

@@ -38,7 +38,6 @@ class Playground:
     """A running cluster. `components` end only if they fail."""
 
     server: ApiServer
-    scheduler: Scheduler
     scoring: LearnerScore
     components: list[asyncio.Task[None]]
 
@@ -67,7 +66,7 @@ async def running(storage: Storage, journal: Path, clock: Clock) -> AsyncIterato
                 if each.done():
                     each.result()
             await clock.sleep(0.02)
-        yield Playground(server, scheduler, scoring, components)
+        yield Playground(server, scoring, components)
     finally:
         for each in components:
             each.cancel()
