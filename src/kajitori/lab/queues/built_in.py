@@ -88,7 +88,7 @@ class Las(QueuePolicy):
     def __init__(self, thresholds: Iterable[Any] = (3200,), sized: bool = True) -> None:
         is_list = isinstance(thresholds, Iterable) and not isinstance(thresholds, str | Mapping)
         if not is_list or not all(
-            isinstance(each, Real) and each is not True and 0 < float(each) < math.inf for each in thresholds
+            type(each) is not bool and isinstance(each, Real) and 0 < float(each) < math.inf for each in thresholds
         ):
             raise ValueError("thresholds must be a list of numbers above 0, in seconds and without a unit")
         if sized not in (True, False):
