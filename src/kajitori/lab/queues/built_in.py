@@ -61,8 +61,10 @@ class Drf(QueuePolicy):
         def turn(job: Job) -> tuple[float, int]:
             return queue.share(job.tenant) / self.weights.get(job.tenant, 1.0), job.number
 
-        while queue.first and queue.start(min(queue.first_of_tenants(), key=turn)):
-            pass
+        while firsts := queue.first_of_tenants():
+            without_share = (job for job in firsts if not queue.share(job.tenant))  # saves comparing all tenants
+            if not queue.start(next(without_share, None) or min(firsts, key=turn)):
+                break
 
 
 class Srtf(QueuePolicy):

@@ -84,8 +84,8 @@ class Queue:
         return self._waiting.ordered[0][2] if self._waiting.ordered else None
 
     def first_of_tenants(self) -> list[Job]:
-        """The first waiting job of each tenant."""
-        return [entries[0][2] for entries in self._waiting.by_tenant.values()]
+        """The first waiting job of each tenant, in the order of the ranks."""
+        return self._waiting.firsts.copy()
 
     def candidates(self) -> Iterator[Job]:
         """The waiting jobs in their order, without those that are known not to fit when their turn comes."""

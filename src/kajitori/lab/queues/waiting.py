@@ -17,7 +17,9 @@ class Waiting:
     def __init__(self) -> None:
         self.entries: dict[Job, Entry] = {}
         self.ordered: list[Entry] = []
-        self.by_tenant: dict[str, list[Entry]] = {}
+        self._by_tenant: dict[str, list[Entry]] = {}
+        self.firsts: list[Job] = []
+        """The first job of each tenant, in their order."""
         self.by_shape: dict[Shape, list[Entry]] = {}
         self._added = 0
 
@@ -25,13 +27,21 @@ class Waiting:
         self._added += 1
         self.entries[job] = entry = rank, self._added, job, shape
         insort(self.ordered, entry)
-        insort(self.by_tenant.setdefault(job.tenant, []), entry)
+        insort(own := self._by_tenant.setdefault(job.tenant, []), entry)
+        if own[0] is entry:
+            if len(own) > 1:
+                self.firsts.remove(own[1][2])
+            insort(self.firsts, job, key=self.entries.__getitem__)
         insort(self.by_shape.setdefault(shape, []), entry)
 
     def discard(self, job: Job) -> None:
         if entry := self.entries.pop(job, None):
             del self.ordered[bisect_left(self.ordered, entry)]
-            _remove(self.by_tenant, job.tenant, entry)
+            if (own := self._by_tenant[job.tenant])[0] is entry:
+                self.firsts.remove(job)
+                if len(own) > 1:
+                    insort(self.firsts, own[1][2], key=self.entries.__getitem__)
+            _remove(self._by_tenant, job.tenant, entry)
             _remove(self.by_shape, entry[3], entry)
 
     def admitted(self, admits: Callable[[Shape], bool]) -> Iterator[Entry]:
