@@ -294,7 +294,7 @@ def test_a_service_without_pods_is_a_finding_everywhere_and_its_command_fixes_it
 def test_a_secret_is_hidden_until_it_is_revealed(page):
     visit(page, "/resources/secrets/shop/database/yaml")
     shows(page, "password: <redacted>")
-    expect(page.get_by_role("button", name="Edit")).to_be_disabled()
+    expect(page.get_by_role("button", name="Edit", exact=True)).to_be_disabled()
     page.get_by_label("Show secret values").check()
     shows(page, "password: Y29ycmVjdC1ob3JzZQ==")
 
