@@ -63,8 +63,9 @@ def source(tmp_path, monkeypatch):
     for name, text in FILES.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    for module in ("api_types", "gates", "internal_types"):
-        monkeypatch.setattr(f"tools.upstream.{module}.served_definitions", lambda: [SPEC, PROBE])
+    monkeypatch.setattr("tools.upstream.internal_types.served_definitions", lambda: [SPEC, PROBE])
+    for module in ("api_types", "gates"):
+        monkeypatch.setattr(f"tools.upstream.{module}.described_definitions", lambda _: [SPEC, PROBE])
     return GoSource(tmp_path)
 
 

@@ -30,10 +30,15 @@ def served_definitions() -> list[str]:
     return sorted(served)
 
 
+def described_definitions(source: GoSource) -> list[str]:
+    """The definitions of all API versions, since `--runtime-config` or another release can serve any of them."""
+    return [name for name in sorted(definitions()) if source.declares(name)]
+
+
 def field_numbers(source: GoSource) -> dict[str, Any]:
     """Lists are left out: no request contains one."""
     found = {}
-    for name in served_definitions():
+    for name in described_definitions(source):
         if definitions()[name].get("properties") and not name.endswith("List"):
             numbers = dict(_numbers(source, *source.struct(name)))
             found[name] = dict(sorted(numbers.items(), key=lambda item: (item[0].startswith("="), item[0])))
@@ -53,7 +58,7 @@ def _numbers(source: GoSource, package: Package, struct: str) -> Iterator[tuple[
 def go_shapes(source: GoSource) -> dict[str, Any]:
     """See `kajitori.api.schema.definitions.go_shapes` for the facts."""
     found: dict[str, dict[str, Any]] = {}
-    for name in served_definitions():
+    for name in described_definitions(source):
         facts: dict[str, dict[str, Any]] = {"always": {}, "embedded": {}, "keep": {}, "types": {}}
         for package, field, way in source.json_fields(*source.struct(name)):
             if field.json_name in definitions()[name].get("properties", ()) and way != ("TypeMeta",):
@@ -125,7 +130,7 @@ def enums(source: GoSource) -> dict[str, Any]:
     code = (source.root / "pkg/generated/openapi/zz_generated.openapi.go").read_text()
     functions = dict(re.findall(r"^func schema_\w+?_([a-z]+_v\w+)\(.*?\n(.*?)^\}", code, re.MULTILINE | re.DOTALL))
     found: dict[str, dict[str, list[str]]] = {}
-    for name in served_definitions():
+    for name in described_definitions(source):
         body = functions.get("_".join(name.split(".")[-3:]), "")
         for field, schema in sorted(re.findall(r'^\t{5}"(.+?)": \{\n(.*?)^\t{5}\},', body, re.MULTILINE | re.DOTALL)):
             if values := re.search(r"Enum: +\[\]interface\{\}\{(.*)\},", schema):

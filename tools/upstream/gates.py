@@ -6,7 +6,9 @@ from typing import Any
 import yaml
 
 from kajitori.api.schema.definitions import definitions
-from tools.upstream.api_types import served_definitions
+from kajitori.upstream import preview
+from kajitori.upstream.release import MAJOR, PREVIEW
+from tools.upstream.api_types import described_definitions
 from tools.upstream.go_source import GoSource
 
 _LIST = "test/compatibility_lifecycle/reference/versioned_feature_list.yaml"
@@ -43,7 +45,20 @@ def feature_gates(source: GoSource) -> dict[str, Any]:
     for name, needs in _dependencies(source).items():
         if name in found:
             found[name]["needs"] = needs
-    for name in served_definitions():
+    return _with_fields(found, source)
+
+
+def preview_gates(table: dict[str, Any], source: GoSource) -> dict[str, Any]:
+    """The default release's table, with the stages and the marked fields of the next."""
+    found = {name: {key: entry[key] for key in entry if key != "fields"} for name, entry in table.items()}
+    for name, facts in preview.STAGES.items():
+        entry = found.setdefault(name, {"stages": []})
+        entry["stages"] = [*entry["stages"], [f"{MAJOR}.{PREVIEW}", *facts]]
+    return _with_fields(found, source)
+
+
+def _with_fields(found: dict[str, Any], source: GoSource) -> dict[str, Any]:
+    for name in described_definitions(source):
         for _, field, _ in source.json_fields(*source.struct(name)):
             if field.json_name in definitions()[name].get("properties", ()):
                 # A marker can outlive its gate, whose field is then always on.

@@ -5,9 +5,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+_API = "k8s.io/api/"
 _IMPORT = re.compile(r'^(?:import |\t)(?:(\w+) )?"([\w./-]+)"$', re.MULTILINE)
 _STRUCT = re.compile(r"^type (\w+) struct ?\{(?:\}|\n(.*?)^\})", re.MULTILINE | re.DOTALL)
 _NAMED = re.compile(r"^type (\w+) (?:= )?(?!struct|interface|func)(\S+)", re.MULTILINE)
+_ALIAS = re.compile(r"^type (\w+) = (\w+\.\w+)$", re.MULTILINE)
 _FIELD = re.compile(r"\t(?:(\w+) +)?([^\s`]+) *(?:`([^`]*)`)? *(?://.*)?")
 _GATES = re.compile(r"\t// \+featureGate=(.+)")
 _TYPE = re.compile(r"(\*|\[\]|map\[[\w.]+\])(.+)")
@@ -41,6 +43,8 @@ class Package:
     structs: dict[str, list[Field]] = field(default_factory=dict)
     named: dict[str, str] = field(default_factory=dict)
     """The underlying type of each type that is no struct."""
+    aliases: dict[str, str] = field(default_factory=dict)
+    """The types of other packages that this one declares under its own names."""
 
     @property
     def name(self) -> str:
@@ -59,8 +63,10 @@ def split_type(text: str) -> tuple[str, str]:
 
 
 class GoSource:
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, api: Path | None = None) -> None:
+        """`api` is a checkout of the module k8s.io/api, which takes the place of the tree's own."""
         self.root = root
+        self._api = api
         self._packages: dict[str, Package] = {}
 
     def package(self, path: str) -> Package:
@@ -68,6 +74,8 @@ class GoSource:
         if path not in self._packages:
             own = path.removeprefix("k8s.io/kubernetes/")
             directory = self.root / (own if own != path else f"staging/src/{path}")
+            if self._api and path.startswith(_API):
+                directory = self._api / path.removeprefix(_API)
             package = self._packages[path] = Package(path)
             for file in sorted(directory.glob("*.go")):
                 if not file.name.endswith(("_test.go", ".pb.go")) and "generated" not in file.name:
@@ -77,12 +85,17 @@ class GoSource:
     def resolve(self, package: Package, name: str) -> tuple[Package, str]:
         """The package that declares a type, which `package` writes as `name`, and its name there."""
         alias, _, bare = name.rpartition(".")
-        return (self.package(package.imports[alias]) if alias else package), bare
+        declaring = self.package(package.imports[alias]) if alias else package
+        return self.resolve(declaring, declaring.aliases[bare]) if bare in declaring.aliases else (declaring, bare)
 
     def struct(self, definition: str) -> tuple[Package, str]:
         """The package and the name of an OpenAPI definition."""
         top, domain, *path, name = definition.split(".")
         return self.package("/".join((f"{domain}.{top}", *path))), name
+
+    def declares(self, definition: str) -> bool:
+        package, name = self.struct(definition)
+        return name in package.structs
 
     def json_fields(self, package: Package, struct: str) -> Iterator[tuple[Package, Field, tuple[str, ...]]]:
         """The fields that JSON shows, each with its package and the embedded structs on the way to it."""
@@ -97,6 +110,7 @@ class GoSource:
 def _read(text: str, package: Package) -> None:
     package.imports |= {alias or path.rpartition("/")[2]: path for alias, path in _IMPORT.findall(text)}
     package.named |= dict(_NAMED.findall(text))
+    package.aliases |= dict(_ALIAS.findall(text))
     package.structs |= {name: list(_fields(body)) for name, body in _STRUCT.findall(text)}
 
 

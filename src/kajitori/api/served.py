@@ -34,4 +34,7 @@ def in_version(stored: Resource, version: str) -> Resource:
     def from_stored(obj: Object) -> Object:
         return obj | {"apiVersion": api_version}
 
-    return replace(stored, version=version, stored_as=stored, to_stored=to_stored, from_stored=from_stored)
+    definition = stored.definition.replace(f".{stored.version}.", f".{version}.")
+    return replace(
+        stored, version=version, definition=definition, stored_as=stored, to_stored=to_stored, from_stored=from_stored
+    )

@@ -67,7 +67,7 @@ from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Family, exposed
 from kajitori.kit.health import ENDPOINTS, Health
 from kajitori.kit.randomness import BlockRandom
-from kajitori.kit.version import VERSION, version_document
+from kajitori.kit.version import served_version, version_document
 from kajitori.serving import profiles
 from kajitori.storage.interface import Storage, StorageError
 
@@ -99,7 +99,7 @@ class ApiServerConfig:
     --shutdown-watch-termination-grace-period)."""
     drain_s: float = 10.0
     """How long a stop waits for requests in flight."""
-    version: str = VERSION
+    version: str = field(default_factory=served_version)
     flags: Sequence[str] = ()
     """`--name=value`, as they were given: what /flagz shows."""
     notices: Sequence[str] = ()

@@ -8,7 +8,8 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.upstream.api_versions import AVAILABILITY
 from kajitori.upstream.features import Features
 from kajitori.upstream.gates import all_gates, gates
-from kajitori.upstream.release import MAJOR, PATCHES, RELEASE, RELEASES
+from kajitori.upstream.preview import MERGED
+from kajitori.upstream.release import MAJOR, PATCHES, PREVIEW, RELEASE, RELEASES
 from kajitori.upstream.switchable import SWITCHABLE
 
 GENERIC_WORKLOAD, GANG_SCHEDULING = "GenericWorkload", "GangScheduling"
@@ -78,7 +79,9 @@ def is_switchable(name: str, minor: int) -> bool:
 def _problem(name: str, minor: int) -> str:
     """Why a gate cannot leave its default; empty if it can."""
     known, release = gates(minor), f"Kubernetes {MAJOR}.{minor}"
-    if name not in known or known[name].removed:
+    if name not in known:
+        if minor == PREVIEW and name in MERGED:
+            return f"removed in {release}, where {MERGED[name]} includes it: remove it"
         if name in all_gates():
             return f"unrecognized feature gate in {release}: remove it, or choose another --kubernetes-version"
         similar = difflib.get_close_matches(name, known, 1, 0.8)
@@ -102,7 +105,7 @@ def _stage_problem(changed: list[str], minor: int) -> str:
 def _unmet(features: Features) -> Iterator[tuple[str, str]]:
     """The switched gates that leave a dependency unmet, each with its message."""
     known, on = gates(features.minor), features.enabled_gates()
-    for name in sorted(on):
+    for name in sorted(on & known.keys()):
         for needed in known[name].dependencies:
             if needed in known and needed not in on:
                 if name in features.switched:

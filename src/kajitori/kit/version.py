@@ -6,9 +6,11 @@ import sys
 from kajitori import __version__
 from kajitori.kit.exposition import Family
 from kajitori.kit.system import support
+from kajitori.upstream.features import Features, active
 from kajitori.upstream.release import GIT_VERSION
 
 VERSION = f"{GIT_VERSION}+kajitori{__version__}"
+"""This program with its default Kubernetes version."""
 GO_VERSION = "none (Python)"
 _LABELS = {
     "major": "major",
@@ -23,7 +25,17 @@ _LABELS = {
 }
 
 
-def version_document(version: str = VERSION) -> dict[str, str]:
+def served_version() -> str:
+    """Like VERSION, with the Kubernetes version of this process's cluster."""
+    return with_own_version(active())
+
+
+def with_own_version(features: Features) -> str:
+    return f"{features.git_version}+kajitori{__version__}"
+
+
+def version_document(version: str = "") -> dict[str, str]:
+    version = version or served_version()
     major, minor = version.lstrip("v").split(".")[:2]
     return {
         "major": major,
@@ -59,7 +71,7 @@ def release_of(version: str) -> tuple[int, int, int, int]:
     return parts[0], parts[1], parts[2], parts[3]
 
 
-def build_info(version: str = VERSION) -> Family:
+def build_info(version: str = "") -> Family:
     document = version_document(version)
     labels = {label: document[field] for label, field in _LABELS.items()}
     return Family("kubernetes_build_info", "gauge", "Build information; always 1.", lambda: [(labels, 1)])

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from kajitori.api.objects.pods import CRITICAL_PRIORITY
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
-from kajitori.kit.version import VERSION
+from kajitori.kit.version import served_version
 from kajitori.kubelet.runtime.cgroup_names import slice_of
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
 
@@ -116,7 +116,7 @@ class KubeletConfig:
     lease_s: int = 40
     """How long the node counts as alive without a renewal of its lease, which it renews four times as often."""
     status_every_s: float = 300.0
-    version: str = VERSION
+    version: str = field(default_factory=served_version)
     cgroup_root: Path = Path("/sys/fs/cgroup")
     cgroup_driver: str = ""
     """The administrator's choice, `systemd` or `cgroupfs`; `containerd.systemd_cgroups` is the driver in use."""

@@ -10,7 +10,7 @@ from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.objects.node_fit import DECLARED_FEATURES
 from kajitori.api.times import micro_timestamp, timestamp
-from kajitori.kit.version import VERSION
+from kajitori.kit.version import served_version
 from kajitori.sim.groups import CAPACITY as CAPACITY
 from kajitori.sim.groups import NAME_PREFIX as NAME_PREFIX
 from kajitori.sim.groups import NodeShape
@@ -136,8 +136,8 @@ def node_status(number: int, now_s: float, failure: str = "", shape: NodeShape |
             "kernelVersion": "simulated",
             "osImage": "simulated",
             "containerRuntimeVersion": "simulated://1",
-            "kubeletVersion": VERSION,
-            "kubeProxyVersion": VERSION,
+            "kubeletVersion": served_version(),
+            "kubeProxyVersion": served_version(),
             "operatingSystem": "linux",
             "architecture": "amd64",
         },

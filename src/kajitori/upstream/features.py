@@ -11,7 +11,8 @@ from functools import cache
 from typing import Any, TypeVar, cast
 
 from kajitori.upstream.gates import all_gates, gates
-from kajitori.upstream.release import MAJOR, MINOR, PATCHES
+from kajitori.upstream.preview import MERGED
+from kajitori.upstream.release import MAJOR, MINOR, PATCHES, PREVIEW
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -31,7 +32,8 @@ class Features:
         return f"v{self.release}.{PATCHES[self.minor]}"
 
     def enabled_gates(self) -> frozenset[str]:
-        return frozenset(name for name, gate in gates(self.minor).items() if gate.default != (name in self.switched))
+        on = {name for name, gate in gates(self.minor).items() if gate.default != (name in self.switched)}
+        return frozenset(on | {name for name, guard in MERGED.items() if self.minor == PREVIEW and guard in on})
 
     def __str__(self) -> str:
         on = self.enabled_gates()

@@ -7,15 +7,20 @@
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from functools import cache
-from typing import Any
 
+from kajitori.upstream import preview
 from kajitori.upstream.api_versions import AVAILABILITY
-from kajitori.upstream.release import MAJOR, MINOR
+from kajitori.upstream.release import MAJOR, MINOR, PREVIEW
 from kajitori.upstream.tables import read_table
 
 _CORE = "io.k8s.api.core.v1"
 _UNMARKED_FIELDS = {
     "ContainerStopSignals": (f"{_CORE}.Lifecycle.stopSignal",),
+    "DeploymentReplicaSetTerminatingReplicas": (
+        "io.k8s.api.apps.v1.DeploymentStatus.terminatingReplicas",
+        "io.k8s.api.apps.v1.ReplicaSetStatus.terminatingReplicas",
+    ),
+    "GenericWorkload": (f"{_CORE}.PodSpec.workloadRef",),  # only in v1.35
     "ImageVolumeWithDigest": (f"{_CORE}.VolumeMountStatus.volumeStatus",),
     "PodCertificateRequest": (f"{_CORE}.VolumeProjection.podCertificate",),
 }
@@ -31,36 +36,26 @@ _OTHER_RESOURCES = {
 @dataclass(frozen=True, slots=True)
 class Gate:
     stage: str
-    """Alpha, Beta, GA, Deprecated or Removed."""
+    """Alpha, Beta, GA or Deprecated."""
     default: bool
     locked: bool
     fields: tuple[str, ...]
     resources: tuple[str, ...]
     dependencies: tuple[str, ...]
 
-    @property
-    def removed(self) -> bool:
-        """Whether upstream no longer knows the name. The feature keeps its default."""
-        return self.stage == "Removed"
-
 
 def all_gates() -> Collection[str]:
     """The names of the gates of all versions."""
-    return _table().keys()
-
-
-@cache
-def _table() -> dict[str, Any]:
-    return read_table("feature_gates")
+    return {*gates(), *preview.STAGES}
 
 
 @cache
 def gates(minor: int = MINOR) -> Mapping[str, Gate]:
     """The gates by name, as of this minor version. Those that upstream has removed since are missing."""
     found = {}
-    for name, entry in _table().items():
+    for name, entry in read_table("feature_gates", minor).items():
         reached = [facts for since, *facts in entry["stages"] if tuple(map(int, since.split("."))) <= (MAJOR, minor)]
-        if reached:
+        if reached and not (minor == PREVIEW and name in preview.MERGED):
             stage, default, locked = reached[-1]
             fields = (*entry.get("fields", ()), *_UNMARKED_FIELDS.get(name, ()))
             resources = tuple(resource for resource, each in AVAILABILITY.items() if each.gate == name)

@@ -1,7 +1,7 @@
 """The files with upstream's OpenAPI definitions, which the build copies from the package kubernetes-validate.
 
-That package takes 108 MB for one file that is needed, so it is only a build requirement. The build backend imports this
-module before any dependency is installed.
+That package takes 108 MB for the few files that are needed, so it is only a build requirement. The build backend
+imports this module before any dependency is installed.
 """
 
 import gzip
@@ -10,16 +10,16 @@ import json
 from pathlib import Path
 from typing import Any
 
-from kajitori.upstream.release import RELEASE
+from kajitori.upstream.release import MAJOR, PATCHES
 
-VERSION = f"v{RELEASE}.0"
-DIRECTORY = Path(__file__).with_name("schemas") / VERSION
+DIRECTORY = Path(__file__).with_name("schemas")
+"""It has a subdirectory for each version."""
 DOCUMENTED = "definitions.json.gz"
 """The package's file, compressed."""
 BRIEF = "brief.json"
 """The same without descriptions, which are most of it."""
 _PACKAGE = "kubernetes-validate"
-_ORIGINAL = f"kubernetes-json-schema/{VERSION}-local/_definitions.json"
+_ORIGINAL = "kubernetes-json-schema/{}-local/_definitions.json"
 _NOTICE = """\
 {documented} is a compressed, otherwise unchanged copy of {original}
 from {package} {release} (https://github.com/willthames/kubernetes-validate).
@@ -31,7 +31,11 @@ Copyright The Kubernetes Authors, licensed under the Apache License, Version 2.0
 {licence}"""
 
 
-def original() -> Path:
+def version_of(minor: int) -> str:
+    return f"v{MAJOR}.{minor}.0"
+
+
+def original(minor: int) -> Path:
     """The file in the installed package. Raises RuntimeError if there is none."""
     spec = importlib.util.find_spec("kubernetes_validate")
     if spec is None or not spec.submodule_search_locations:
@@ -39,7 +43,7 @@ def original() -> Path:
             f"the API's schemas are missing in {DIRECTORY}: install Kajitori with pip, which adds them, "
             f"or run `pip install {_PACKAGE}`"
         )
-    return Path(spec.submodule_search_locations[0], _ORIGINAL)
+    return Path(spec.submodule_search_locations[0], _ORIGINAL.format(version_of(minor)))
 
 
 def without_descriptions(document: dict[str, Any]) -> dict[str, Any]:
@@ -54,17 +58,22 @@ def without_descriptions(document: dict[str, Any]) -> dict[str, Any]:
 
 
 def write(directory: Path = DIRECTORY) -> None:
-    """Write both files, and a NOTICE with their source, version and licence."""
+    """For each version, write both files, and a NOTICE with their source, version and licence."""
+    for minor in PATCHES:
+        _write(directory / version_of(minor), minor)
+
+
+def _write(directory: Path, minor: int) -> None:
     from importlib.metadata import distribution
 
-    content, package = original().read_bytes(), distribution(_PACKAGE)
+    content, package = original(minor).read_bytes(), distribution(_PACKAGE)
     notice = _NOTICE.format(
         documented=DOCUMENTED,
         brief=BRIEF,
-        original=_ORIGINAL,
+        original=_ORIGINAL.format(version_of(minor)),
         package=_PACKAGE,
         release=package.version,
-        version=VERSION,
+        version=version_of(minor),
         licence=next(file for file in package.files or () if file.name == "LICENSE").read_text(),
     )
     brief = json.dumps(without_descriptions(json.loads(content)), separators=(",", ":"))

@@ -34,7 +34,7 @@ def test_the_copy_replaces_the_package(tmp_path, monkeypatch):
 
 def test_the_copy_names_its_source_version_and_licence(tmp_path):
     schema_files.write(tmp_path)
-    notice = (tmp_path / "NOTICE").read_text()
+    notice = (tmp_path / f"v{RELEASE}.0" / "NOTICE").read_text()
     for fact in ("kubernetes-validate 1.37.", f"Kubernetes v{RELEASE}.0", "Apache License", "Will Thames"):
         assert fact in notice
 

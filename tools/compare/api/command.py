@@ -1,7 +1,7 @@
 """Sends the same generated requests to kube-apiserver and to Kajitori, and prints how far the responses agree.
 
-    ./run compare api FOLDER [--seed N] [--cases N] [--record FILE] [--write]
-    ./run compare api RECORDING
+    ./run compare api FOLDER [--kubernetes-version V] [--seed N] [--cases N] [--record FILE] [--write]
+    ./run compare api RECORDING [--kubernetes-version V]
 
 FOLDER contains `kube-apiserver` and `etcd`. A RECORDING from --record takes their place. The exit code is 1 if fewer
 than 99.5 % of the statuses agree, or fewer than 97 % of the whole responses.
@@ -12,6 +12,9 @@ import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from kajitori.configuration.feature_gates import read_features
+from kajitori.upstream.features import use
+from kajitori.upstream.release import RELEASE, RELEASES
 from tools.compare.api import exchanges
 from tools.compare.api.exchanges import LEVELS, Exchange, Response
 from tools.compare.api.requests import SETUP, generate
@@ -51,6 +54,7 @@ def _upstream_exchanges(arguments: argparse.Namespace) -> list[Exchange]:
 def main(argv: list[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("source", metavar="FOLDER|RECORDING", type=Path)
+    parser.add_argument("--kubernetes-version", choices=RELEASES, default=RELEASE, help="that of upstream's server")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--cases", type=int, default=2000, help="requests for each row (default 2000)")
     parser.add_argument("--show", type=int, default=10, help="print this many differences (default 10)")
@@ -63,11 +67,13 @@ def main(argv: list[str]) -> int:
         parser.error("a recording has its own requests: leave out --seed and --cases, or pass a folder")
     if arguments.cases < 1:
         parser.error("--cases must be at least 1")
+    version = arguments.kubernetes_version
+    use(read_features(version))
     expected = _upstream_exchanges(arguments)
     if arguments.record:
         exchanges.write_recording(arguments.record, expected)
     print(f"replaying {len(expected):,} requests", flush=True)
-    with control_planes.own_server("--allow-privileged=false") as own:
+    with control_planes.own_server("--allow-privileged=false", f"--kubernetes-version={version}") as own:
         actual = [response for _, response in exchanges.send(own.target, (request for request, _ in expected))]
     levels: dict[str, list[int]] = {}
     differences = []
@@ -79,6 +85,6 @@ def main(argv: list[str]) -> int:
     levels.pop(SETUP, None)
     print(table(levels))
     if arguments.write:
-        write_block("agreement", table(levels))
+        write_block("agreement" if version == RELEASE else f"agreement {version}", table(levels))
     overall = [level for each in levels.values() for level in each]
     return int(any(share(overall, name) < minimum for name, minimum in _MINIMUM.items()))

@@ -14,7 +14,7 @@ from typing import Any
 import yaml
 
 from kajitori.api.meta import Object
-from kajitori.api.registry import BUILTIN
+from kajitori.api.registry import built_in
 from kajitori.api.resource import Resource
 from kajitori.api.schema.definitions import definitions, reference, type_of
 from kajitori.upstream.tables import read_table
@@ -73,10 +73,10 @@ def generate(seed: int, cases: int) -> Iterator[Request]:
 
 
 def _objects() -> Iterator[tuple[Resource, Object]]:
-    stored = {resource.kind: resource for resource in BUILTIN if resource.stored_as is None}
+    stored = {resource.kind: resource for resource in built_in() if resource.stored_as is None}
     for kind, fields in yaml.safe_load(Path(__file__).with_name("objects.yaml").read_text()).items():
-        resource = stored[kind]
-        yield resource, {"apiVersion": resource.api_version, "kind": kind, "metadata": {"name": "stored"}, **fields}
+        if resource := stored.get(kind):  # an older version lacks some
+            yield resource, {"apiVersion": resource.api_version, "kind": kind, "metadata": {"name": "stored"}, **fields}
 
 
 def _namespace(resource: Resource) -> str:

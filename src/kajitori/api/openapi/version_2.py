@@ -7,7 +7,6 @@ that makes them never blocks others for long.
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import Any, Protocol
 
 import orjson
@@ -33,6 +32,7 @@ from kajitori.api.openapi.schemas import LIST_META, OBJECT_META, V2, published, 
 from kajitori.api.openapi.shared_parameters import share_parameters
 from kajitori.api.resource import Resource
 from kajitori.api.schema.definitions import definitions, documented_definitions
+from kajitori.upstream.features import per_features
 
 SECTIONS = ("paths", "definitions", "parameters")
 """The sections of the document that parts contribute to."""
@@ -153,7 +153,7 @@ class Parts:
         return Part(self._encoded(definitions=found))
 
 
-@lru_cache(maxsize=1)
+@per_features
 def _general_names() -> frozenset[str]:
     return frozenset((*definitions(), *resource_metrics.definitions()))
 

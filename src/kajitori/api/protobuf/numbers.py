@@ -1,9 +1,9 @@
 """The protobuf field numbers of upstream's types. In the table, `=N` is the embedded struct with the number N."""
 
 from dataclasses import dataclass, field
-from functools import lru_cache
 from typing import Any
 
+from kajitori.upstream.features import active, per_features
 from kajitori.upstream.tables import read_table
 
 _INLINE = "="
@@ -17,9 +17,9 @@ class Numbers:
     inline: dict[int, "Numbers"] = field(default_factory=dict)
 
 
-@lru_cache(maxsize=1)
+@per_features
 def _table() -> dict[str, dict[str, Any]]:
-    return read_table("field_numbers")
+    return read_table("field_numbers", active().minor)
 
 
 def _numbers(entries: dict[str, Any]) -> Numbers:
@@ -32,6 +32,6 @@ def _numbers(entries: dict[str, Any]) -> Numbers:
     return numbers
 
 
-@lru_cache(maxsize=1024)
+@per_features
 def numbers_of(definition: str) -> Numbers:
     return _numbers(_table().get(definition, {}))

@@ -9,7 +9,6 @@ import re
 from base64 import b64encode
 from collections.abc import Sequence
 from copy import deepcopy
-from functools import cache
 from typing import Any
 
 import orjson
@@ -41,6 +40,7 @@ from kajitori.api.schema.nodes import (
     Node,
     node_of,
 )
+from kajitori.upstream.features import per_features
 
 _ZERO = {STRING: "", BOOL: False, INT32: 0, INT64: 0, FLOAT: 0, INT_OR_STRING: 0, QUANTITY: "0", BYTES: ""}
 _TEXTS = {TIME: scalars.timestamp, MICRO_TIME: scalars.micro_timestamp}
@@ -159,7 +159,7 @@ def empty_object(resource: Resource) -> Object:
     return made | orjson.loads(_empty_json(resource.definition)) if resource.schema is None else made
 
 
-@cache
+@per_features
 def _empty_json(definition: str) -> bytes:
     return orjson.dumps(_empty(node_of(definition)))
 

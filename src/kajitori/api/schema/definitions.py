@@ -5,14 +5,15 @@ has no copy of them, and reads the package kubernetes-validate instead.
 """
 
 import gzip
-from collections.abc import Mapping
-from functools import lru_cache
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import orjson
 
 from kajitori.api.meta import Object
-from kajitori.upstream.schema_files import BRIEF, DIRECTORY, DOCUMENTED, original, without_descriptions
+from kajitori.upstream.features import active, per_features
+from kajitori.upstream.release import MINOR
+from kajitori.upstream.schema_files import BRIEF, DIRECTORY, DOCUMENTED, original, version_of, without_descriptions
 from kajitori.upstream.tables import read_table
 
 _REFERENCE = "#/$defs/"
@@ -20,23 +21,34 @@ _REFERENCE = "#/$defs/"
 
 def documented_definitions() -> dict[str, Object]:
     """The definitions with descriptions. They are not cached, because only `kubectl explain` needs them."""
-    copy = DIRECTORY / DOCUMENTED
-    content = gzip.decompress(copy.read_bytes()) if copy.exists() else original().read_bytes()
-    found: dict[str, Object] = orjson.loads(content)["$defs"]
-    return found
+    return _of_this_version(_documented)
 
 
-@lru_cache(maxsize=1)
+@per_features
 def definitions() -> Mapping[str, Object]:
     """Schemas by name, such as `io.k8s.api.apps.v1.Deployment`."""
-    if (brief := DIRECTORY / BRIEF).exists():
-        document = orjson.loads(brief.read_bytes())
-    else:
-        document = without_descriptions({"$defs": documented_definitions()})
+    return _of_this_version(_brief)
+
+
+def _of_this_version(read: Callable[[int], dict[str, Object]]) -> dict[str, Object]:
+    """Objects are stored in the API versions of the default release, so its definitions fill the gaps of another."""
+    minor = active().minor
+    return read(MINOR) if minor == MINOR else read(MINOR) | read(minor)
+
+
+def _documented(minor: int) -> dict[str, Object]:
+    copy = DIRECTORY / version_of(minor) / DOCUMENTED
+    content = gzip.decompress(copy.read_bytes()) if copy.exists() else original(minor).read_bytes()
+    return dict(orjson.loads(content)["$defs"])
+
+
+def _brief(minor: int) -> dict[str, Object]:
+    copy = DIRECTORY / version_of(minor) / BRIEF
+    document = orjson.loads(copy.read_bytes()) if copy.exists() else without_descriptions({"$defs": _documented(minor)})
     return dict(document["$defs"])
 
 
-@lru_cache(maxsize=1)
+@per_features
 def go_shapes() -> Mapping[str, dict[str, Any]]:
     """Facts about upstream's types that OpenAPI lacks: how Go writes empty values, and the names of types in messages.
 
@@ -46,7 +58,7 @@ def go_shapes() -> Mapping[str, dict[str, Any]]:
     - `keep`: optional fields whose empty value is written (pointers);
     - `always`: field -> the value written when it is absent (no omitempty, or a struct).
     """
-    return read_table("go_shapes")
+    return read_table("go_shapes", active().minor)
 
 
 def reference(schema: Object) -> str:
@@ -60,7 +72,7 @@ def type_of(schema: Object) -> str:
     return str(kind[0] if isinstance(kind, list) else kind)
 
 
-@lru_cache(maxsize=1)
+@per_features
 def _by_kind() -> dict[tuple[str, str, str], str]:
     found: dict[tuple[str, str, str], str] = {}
     for name, schema in definitions().items():

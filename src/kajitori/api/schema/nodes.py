@@ -4,13 +4,13 @@ Built-in types are compiled from the OpenAPI definitions, custom ones from their
 """
 
 from dataclasses import dataclass, field, replace
-from functools import lru_cache
 from typing import Any
 
 import orjson
 
 from kajitori.api.meta import Object
 from kajitori.api.schema.definitions import definitions, go_shapes, reference, type_of
+from kajitori.upstream.features import per_features
 
 STRUCT, MAP, LIST = "struct", "map", "list"
 STRING, BOOL, INT32, INT64, FLOAT = "string", "bool", "int32", "int64", "float"
@@ -145,7 +145,7 @@ class _Compiler:
                 strategies=strategies,
                 merge_key=child.get("x-kubernetes-patch-merge-key", ""),
             )
-        always = shape.get("always", {})
+        always = {key: value for key, value in shape.get("always", {}).items() if key in node.fields}
         node.always = tuple((key, value) for key, value in always.items() if value is not None)
         node.nulls = frozenset(key for key, value in always.items() if value is None)
 
@@ -169,7 +169,7 @@ class _Compiler:
         return Node(_SCALARS.get((kind, schema.get("format")), _SCALARS.get((kind, None), ANY)))
 
 
-@lru_cache(maxsize=1)
+@per_features
 def _compiler() -> _Compiler:
     return _Compiler()
 

@@ -15,7 +15,7 @@ from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.kit.version import VERSION
+from kajitori.kit.version import served_version
 
 CLUSTER = "kajitori-cluster"
 """The ConfigMap in kube-system with the facts that our own nodes need."""
@@ -138,7 +138,7 @@ def _kubeadm(facts: JoiningFacts) -> Object:
         "kind": "ClusterConfiguration",
         "clusterName": "kajitori",
         "controlPlaneEndpoint": facts.reached_at,
-        "kubernetesVersion": VERSION,
+        "kubernetesVersion": served_version(),
         "networking": {
             "dnsDomain": facts.cluster_domain,
             "podSubnet": facts.pod_cidr,

@@ -22,7 +22,7 @@ from kajitori.kit.exposition import Metrics
 from kajitori.kit.files import private_copy
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Request, Response
-from kajitori.kit.version import VERSION, build_info
+from kajitori.kit.version import build_info, served_version
 from kajitori.serving.about import About
 from kajitori.serving.guard import OPEN_PATHS, Guard
 from kajitori.serving.port import Page, StatusPort
@@ -68,7 +68,9 @@ class Status:
             await asyncio.Event().wait()
         guard = Guard(self.client, clock, settings.open_paths)
         tls = _tls(settings, lambda: access_of(options, identity))
-        about = About(clock, self.name, VERSION, self.flags, ("/healthz", "/livez", "/metrics", "/readyz", *self.pages))
+        about = About(
+            clock, self.name, served_version(), self.flags, ("/healthz", "/livez", "/metrics", "/readyz", *self.pages)
+        )
         pages = {**self.pages, **Profiles(clock).pages()}
         port = StatusPort(clock, self.health, self.metrics, guard=guard, about=about, pages=pages)
         await port.run(settings.address or _address(options), settings.port, tls)

@@ -13,7 +13,7 @@ from urllib.parse import quote, urljoin, urlsplit
 from kajitori.api.meta import Object
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.version import VERSION
+from kajitori.kit.version import served_version
 
 BODY_BYTES_MAX = 10 * 1024
 HEADER_BYTES_MAX = 64 * 1024
@@ -249,7 +249,7 @@ async def _read_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> N
 
 def user_agent(name: str) -> str:
     """`kube-probe` -> `kube-probe/1.36`."""
-    return f"{name}/{'.'.join(VERSION.lstrip('v').split('.')[:2])}"
+    return f"{name}/{'.'.join(served_version().lstrip('v').split('.')[:2])}"
 
 
 def _head(request: HttpRequest) -> bytes:

@@ -1,0 +1,40 @@
+"""The feature gates that change in the version after `release.MINOR`, for which no source tree is available.
+
+The stages are those of upstream's `pkg/features/kube_features.go` in v1.37. Most gates that it removes are not listed,
+so their names are still accepted with their default.
+"""
+
+_CHANGES = {
+    ("Alpha", False, False): """
+        APIServerWebhookAuthenticationToken AtomicWriteVolumeUserFields CompositePodGroup
+        ConsistentListFromCacheSkipTimeoutFallback DRADerivedAttributes DRADeviceCompatibilityGroups
+        DRAOptionalNodeOperations DRAPartitionableDevicesType DefaultPodSysctls EmptyDirVolumeMode EvictionRequestAPI
+        GRPCContainerProbeTLS H2CContainerProbe InPlacePodVerticalScalingMemoryBackedVolumes
+        InPlacePodVerticalScalingSchedulerPreemption InterPodAffinityHostnameFastPath
+        KubeProxyNFTablesLocalhostNodePorts KubeletAllocatedPodsEndpoint NodeLifecycleConditions
+        PodGroupPreemptionPolicy SchedulerPreQueueingHints StatefulSetRecreateStrategy VolumeBindMountOptions""",
+    ("Beta", False, False): """
+        DRAFractionalCapacityRange DRAWorkloadResourceClaims GenericWorkload PodAndContainerStatsFromCRI
+        PodLevelResourceManagers""",
+    ("Beta", True, False): """
+        AllowUnsafeMalformedObjectDeletion ConcurrentWatchObjectDecode EtcdRangeStream
+        ExcludeAdmissionWebhookVirtualResources HPAGeneration HPAOptimizedSelectorStore HPAScaleToZero
+        HugepageAwareEviction KubeletInUserNamespace ManifestBasedAdmissionControlConfig MaxUnavailableStatefulSet
+        MemoryQoS NFTablesNetlink NativeHistograms NodeControllerLeaseCircuitBreaker
+        PersistentVolumeClaimUnusedSinceTime PodLevelResourcesFixDefaulting PodLevelResourcesFixKubeletQOSClass PodsAPI
+        StaleControllerConsistencyHPA StorageCapacityScoring VolumeLimitScaling""",
+    ("GA", True, False): """
+        ClusterTrustBundle ClusterTrustBundleProjection DRADeviceTaintRules DRADeviceTaints PodCertificateRequest
+        SELinuxMount StorageVersionMigrator""",
+    ("GA", True, True): """
+        DRAExtendedResource DRAPrioritizedList DRAResourceClaimDeviceStatus HPAConfigurableTolerance HostnameOverride
+        InPlacePodVerticalScalingInitContainers NodeDeclaredFeatures PLEGOnDemandRelist
+        PodReadyToStartContainersCondition RelaxedServiceNameValidation""",
+    ("Deprecated", True, False): "KubeProxyIPVS",
+    ("Deprecated", True, True): "DisableCPUQuotaWithExclusiveCPUs",
+    ("Deprecated", False, True): "DeclarativeValidationTakeover",
+}
+STAGES = {name: facts for facts, names in _CHANGES.items() for name in names.split()}
+"""The stage, the default and whether it is locked, by gate."""
+MERGED = {"GangScheduling": "GenericWorkload", "WorkloadAwarePreemption": "GenericWorkload"}
+"""Removed gates, each with the gate that now guards its feature."""
