@@ -5,6 +5,7 @@ import re
 from collections.abc import Callable, Sequence
 
 from kajitori.api.selectors import label_key_errors
+from kajitori.upstream.features import enabled
 
 Format = Callable[[str], Sequence[str]]
 
@@ -59,6 +60,7 @@ _PERCENT_RULE = (
 )
 PORT_RANGE = "must be between 1 and 65535, inclusive"
 IP_RULE = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
+_HOST_BITS = "must not have bits set beyond the prefix length"
 CIDR_RULE = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
@@ -178,8 +180,19 @@ def cidr_errors(text: str) -> list[str]:
     if _is_mapped(address):
         return ["must not have an IPv4-mapped IPv6 address"]
     if interface.ip != interface.network.network_address:
-        return ["must not have bits set beyond the prefix length"]
+        return [_HOST_BITS]
     return []
+
+
+def legacy_cidr_errors(text: str) -> list[str]:
+    """A CIDR in a field that is older than the strict rules. Without their gate it may have host bits. Leading zeros
+    and IPv4-mapped addresses stay invalid, although upstream accepts them then: programs read them differently."""
+    errors = cidr_errors(text)
+    return [] if errors == [_HOST_BITS] and not enabled("StrictIPCIDRValidation") else errors
+
+
+def service_name_errors(text: str) -> Sequence[str]:
+    return label_errors(text) if enabled("RelaxedServiceNameValidation") else dns_1035_errors(text)
 
 
 def without_leading_zeros(text: str) -> str:

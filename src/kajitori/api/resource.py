@@ -105,6 +105,8 @@ class Resource:
     """The version that is stored, when this one is converted from it (autoscaling/v1, events.k8s.io/v1)."""
     to_stored: Callable[[Object], Object] | None = None
     from_stored: Callable[[Object], Object] | None = None
+    adapt_version: "Callable[[Resource], Resource] | None" = None
+    """Adjusts a copy of this declaration for the API version of another release, where its fields differ."""
     shown: Callable[[bytes], bytes] | None = None
     """`from_stored` for whole documents, where it remembers them."""
     shown_after_write: Callable[[bytes], bytes] | None = None

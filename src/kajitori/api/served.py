@@ -21,7 +21,10 @@ def served(resource: Resource) -> Resource:
 @per_features
 def _served(resource: Resource) -> Resource:
     version = AVAILABILITY[resource.qualified_name].version_in(active().minor)
-    return resource if version in ("", resource.version) else in_version(resource, version)
+    if version in ("", resource.version):
+        return resource
+    other = in_version(resource, version)
+    return resource.adapt_version(other) if resource.adapt_version else other
 
 
 def in_version(stored: Resource, version: str) -> Resource:

@@ -262,10 +262,10 @@ class Kajitori:
 
         return run_with_containers(command, nodes, apiserver, images)
 
-    def envtest(self) -> Path:
+    def envtest(self, flags: Sequence[str] = ()) -> Path:
         from kajitori.app.test_cluster.envtest import write_programs
 
-        return write_programs()
+        return write_programs(flags)
 
     def lab_run(self, options: LabOptions) -> reports.LabOutcome:
         from kajitori.app.commands.lab import run_experiment

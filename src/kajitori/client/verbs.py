@@ -11,6 +11,7 @@ import orjson
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
+from kajitori.api.served import served
 from kajitori.client.interface import Disconnected, ObjectList, PatchType, WatchEvent, WatchEventType
 from kajitori.client.wire import Wire, WireResponse, lines, read_all
 
@@ -203,7 +204,7 @@ class WireClient:
 
 
 def _path(resource: Resource, namespace: str | None, name: str | None = None, subresource: str | None = None) -> str:
-    path = resource.path(namespace, name, subresource)
+    path = served(resource).path(namespace, name, subresource)
     return path if _PLAIN(path) else quote(path, safe="/:")
 
 

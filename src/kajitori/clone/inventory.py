@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.api.registry import BUILTIN
+from kajitori.api.registry import built_in
 from kajitori.api.resource import Resource
 from kajitori.api.schema.gated_fields import drop_gated_fields
 from kajitori.api.times import timestamp
@@ -17,7 +17,7 @@ class Inventory:
 
     def __init__(self, source: Source, now_s: float) -> None:
         self.report = source.report
-        self.served = {(each.api_version, each.kind) for each in BUILTIN}
+        self.served = {(each.api_version, each.kind) for each in built_in()}
         """The apiVersion and kind of everything that the copy serves."""
         self._kinds = source.kinds
         self._objects: dict[Resource, dict[ObjectKey, Object]] = {}

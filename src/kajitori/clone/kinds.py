@@ -1,10 +1,13 @@
 """Which kinds a copy takes, and in which version."""
 
+from collections.abc import Mapping
+
 from kajitori.api.kinds import admissionregistration, certificates, coordination, core, flowcontrol, networking
 from kajitori.api.meta import Object
-from kajitori.api.registry import BUILTIN
+from kajitori.api.registry import built_in
 from kajitori.api.resource import Resource
 from kajitori.clone.source import GroupKind
+from kajitori.upstream.features import per_features
 
 WEBHOOKS = "webhooks and APIServices, which would call real servers"
 OWN = "objects that the copy's control plane makes for itself"
@@ -31,13 +34,17 @@ _SAME_FIELDS = {
     "storage.k8s.io/v1beta1": "storage.k8s.io/v1",
 }
 """Versions of older clusters that differ from a present one only by name, for all their kinds or for one."""
-_BUILTIN = {(each.api_version, each.kind): each for each in BUILTIN if "list" in each.verbs}
+
+
+@per_features
+def _listable() -> Mapping[GroupKind, Resource]:
+    return {(each.api_version, each.kind): each for each in built_in() if "list" in each.verbs}
 
 
 def builtin(api_version: str, kind: str) -> Resource | None:
     """The built-in kind as which an object of this version can be decoded."""
     present = _SAME_FIELDS.get(f"{api_version}:{kind}") or _SAME_FIELDS.get(api_version, api_version)
-    return _BUILTIN.get((present, kind))
+    return _listable().get((api_version, kind)) or _listable().get((present, kind))
 
 
 def defined_by(definition: Object) -> GroupKind:

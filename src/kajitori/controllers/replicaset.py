@@ -18,6 +18,7 @@ from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import deletion_order, is_available, next_available_s, pod_from_template
 from kajitori.controllers.replicas import replicas_of
 from kajitori.controllers.writes import revision_of
+from kajitori.upstream.features import enabled
 
 # Upstream's burst limit: a large scale-up is spread over several rounds.
 WRITES_PER_ROUND_MAX = 500
@@ -64,7 +65,7 @@ def status_of(
         "readyReplicas": len(ready),
         "availableReplicas": sum(is_available(pod, min_ready_s, now_s) for pod in ready) if min_ready_s else len(ready),
     }
-    if terminating is not None:
+    if terminating is not None and enabled("DeploymentReplicaSetTerminatingReplicas"):
         status["terminatingReplicas"] = terminating
     status = {key: count for key, count in status.items() if count or key in ("replicas", "terminatingReplicas")}
     status["observedGeneration"] = owner["metadata"].get("generation", 0)

@@ -28,9 +28,10 @@ OTHER_FEATURES = 5
 FORMAT = OTHER_FEATURES
 """The highest format that this version reads. A change that the previous version would misread adds one."""
 
-_FIRST_RELEASE = "1.36"
+FIRST_RELEASE = "1.36"
+"""The Kubernetes version of a cluster that names none."""
 _FIRST_GATES = ("GangScheduling", "GenericWorkload", "HPAConfigurableTolerance")
-"""The Kubernetes version of a record that names none, and the gates that the releases without a version implemented."""
+"""The feature gates that the releases before format 5 implemented."""
 
 Moves = dict[str, list[list[str]]]
 """The steps of a restore (`restore_commit`)."""
@@ -217,7 +218,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
         )
     fields = dataclasses.fields(ClusterRecord)
     values = {field.name: document[field.name] for field in fields if field.name in document}
-    values.setdefault("kubernetes_version", _FIRST_RELEASE)
+    values.setdefault("kubernetes_version", FIRST_RELEASE)
     for field in fields:
         if isinstance(field.default, tuple):
             values[field.name] = tuple(values.get(field.name) or ())
@@ -238,7 +239,7 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
 
 def _format(record: ClusterRecord, of_volumes: int) -> int:
     gates = {entry.partition("=")[0] for entry in Flags(record.controllers).list("feature-gates")}
-    if record.kubernetes_version != _FIRST_RELEASE or not gates <= set(_FIRST_GATES):
+    if record.kubernetes_version != FIRST_RELEASE or not gates <= set(_FIRST_GATES):
         return OTHER_FEATURES
     if record.is_copy:
         return COPY

@@ -8,7 +8,7 @@ import orjson
 from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.machines import SIMULATED
-from kajitori.api.objects.node_fit import DECLARED_FEATURES
+from kajitori.api.objects.node_fit import declared_features
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.kit.version import served_version
 from kajitori.sim.groups import CAPACITY as CAPACITY
@@ -128,7 +128,7 @@ def node_status(number: int, now_s: float, failure: str = "", shape: NodeShape |
             {"type": "InternalIP", "address": node_address(number)},
             {"type": "Hostname", "address": shape.name},
         ],
-        "declaredFeatures": list(DECLARED_FEATURES),
+        **declared_features(),
         "nodeInfo": {
             "machineID": f"{number:032x}",
             "systemUUID": f"{number:032x}",

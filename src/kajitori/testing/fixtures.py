@@ -6,8 +6,9 @@ def test_rollout(cluster):
     cluster.apply(Path("app.yaml"))
     cluster.until("deployment", "web", "Available")
 
-`@pytest.mark.cluster(nodes=3)` sets the number of nodes. When a test fails, its report shows the events, the
-pod logs, and every object that has changed since the test began.
+`@pytest.mark.cluster(nodes=3)` sets the number of nodes, and `@pytest.mark.parametrize("kubernetes_version", [...])`
+runs a test on several versions. When a test fails, its report shows the events, the pod logs, and every object that
+has changed since the test began.
 """
 
 import warnings
@@ -24,6 +25,7 @@ from kajitori.testing.isolation import DEFAULTS
 from kajitori.testing.observed import UnusedFaultWarning
 from kajitori.testing.pool import Cluster, ClusterPool
 from kajitori.testing.report import sections
+from kajitori.upstream.release import RELEASE
 
 _CLUSTER = pytest.StashKey[Cluster]()
 """The cluster of a test, which its report needs also when another fixture fails."""
@@ -34,12 +36,14 @@ _BEGAN_AT = pytest.StashKey[dict[Cluster, str]]()
 class _IsolatingPool(ClusterPool):
     """Each of its clusters is the default of this process while it runs, whatever the scope of its fixture."""
 
-    def __init__(self) -> None:
+    def __init__(self, version: str | None) -> None:
         super().__init__()
+        self._version = version
         self.running: list[Cluster] = []
 
     @contextmanager
     def cluster(self, *options: Any, **named: Any) -> Iterator[Cluster]:
+        named["kubernetes_version"] = named.get("kubernetes_version") or self._version
         with super().cluster(*options, **named) as found:
             # A further cluster of a test does not replace the one of its fixture `cluster`.
             first = not any(other in _OWN for other in self.running)
@@ -68,26 +72,37 @@ _POOLS: list[_IsolatingPool] = []
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--cluster-seed", type=int, help="the seed of the `chaos` fixture, from a failed test's report")
+    parser.addoption("--cluster-version", metavar="VERSION", help="the default Kubernetes version of the clusters")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "cluster(nodes, apiserver, containers, images): the cluster of a test")
+    options = "nodes, apiserver, containers, images, kubernetes_version, feature_gates"
+    config.addinivalue_line("markers", f"cluster({options}): the cluster of a test")
 
 
 @pytest.fixture(scope="session")
-def cluster_pool() -> Iterator[ClusterPool]:
+def cluster_pool(pytestconfig: pytest.Config) -> Iterator[ClusterPool]:
     """Creates clusters by forking one process. Each pytest-xdist worker has a separate pool."""
-    with _IsolatingPool() as found:
+    with _IsolatingPool(pytestconfig.getoption("--cluster-version")) as found:
         _POOLS.append(found)
         yield found
         _POOLS.remove(found)
 
 
 @pytest.fixture
-def cluster(cluster_pool: ClusterPool, request: pytest.FixtureRequest) -> Iterator[Cluster]:
+def kubernetes_version(request: pytest.FixtureRequest) -> str:
+    """The version of the test's `cluster`. Parametrize or override this fixture to test on others."""
+    marker = request.node.get_closest_marker("cluster")
+    marked = marker.kwargs.get("kubernetes_version") if marker else None
+    return str(marked or request.config.getoption("--cluster-version") or RELEASE)
+
+
+@pytest.fixture
+def cluster(cluster_pool: ClusterPool, kubernetes_version: str, request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """A new cluster. KUBECONFIG points to it, so kopf, kr8s, lightkube and subprocesses use it by default."""
     marker = request.node.get_closest_marker("cluster")
-    with cluster_pool.cluster(*(marker.args if marker else ()), **(marker.kwargs if marker else {})) as found:
+    named: dict[str, Any] = {**(marker.kwargs if marker else {}), "kubernetes_version": kubernetes_version}
+    with cluster_pool.cluster(*(marker.args if marker else ()), **named) as found:
         request.node.stash[_CLUSTER] = found
         _OWN.add(found)
         yield found

@@ -19,8 +19,9 @@ from pathlib import Path
 from typing import Any, Self
 
 from kajitori.app.test_cluster.environment import CACHE
-from kajitori.app.test_cluster.server_flags import feature_flags, for_test_cluster
+from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.features import feature_flags
 from kajitori.configuration.section import BadConfiguration
 from kajitori.host.linux_features import require_linux
 from kajitori.kit.interpreter import module_command

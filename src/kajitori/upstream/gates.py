@@ -58,6 +58,7 @@ def gates(minor: int = MINOR) -> Mapping[str, Gate]:
         if reached and not (minor == PREVIEW and name in preview.MERGED):
             stage, default, locked = reached[-1]
             fields = (*entry.get("fields", ()), *_UNMARKED_FIELDS.get(name, ()))
+            fields += preview.UNMARKED_FIELDS.get(name, ()) if minor == PREVIEW else ()
             resources = tuple(resource for resource, each in AVAILABILITY.items() if each.gate == name)
             needs = tuple(entry.get("needs", ()))
             found[name] = Gate(stage, default, locked, fields, resources or _OTHER_RESOURCES.get(name, ()), needs)

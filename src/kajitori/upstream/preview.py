@@ -36,5 +36,19 @@ _CHANGES = {
 }
 STAGES = {name: facts for facts, names in _CHANGES.items() for name in names.split()}
 """The stage, the default and whether it is locked, by gate."""
+UNMARKED_FIELDS = {
+    "APIServerWebhookAuthenticationToken": ("io.k8s.api.authentication.v1.TokenRequestSpec.attestations",),
+    "CSIVolumeHealth": ("io.k8s.api.storage.v1.CSINode.status",),
+    "DRADerivedAttributes": (
+        "io.k8s.api.resource.v1.DeviceSubRequest.derivedAttributes",
+        "io.k8s.api.resource.v1.ExactDeviceRequest.derivedAttributes",
+    ),
+    "DRADeviceCompatibilityGroups": ("io.k8s.api.resource.v1.DeviceCounterConsumption.compatibilityGroups",),
+    "DRANodeAllocatableResources": (
+        "io.k8s.api.core.v1.NodeAllocatableResourceClaimStatus.mapping",
+        "io.k8s.api.core.v1.NodeAllocatableResourceClaimStatus.overhead",
+    ),
+}
+"""New fields that the available API types lack, or do not mark with their gate."""
 MERGED = {"GangScheduling": "GenericWorkload", "WorkloadAwarePreemption": "GenericWorkload"}
 """Removed gates, each with the gate that now guards its feature."""

@@ -166,14 +166,19 @@ PRIORITY_CLASS = (
 def _pod_group_status(group: Object) -> str:
     if disrupted := condition_of(group, "DisruptionTarget"):
         return str(disrupted.get("reason"))
-    scheduled = condition_of(group, "PodGroupScheduled")
+    scheduled = condition_of(group, "PodGroupInitiallyScheduled") or condition_of(group, "PodGroupScheduled")
     return "Pending" if scheduled is None else "Scheduled" if scheduled.get("status") == "True" else "Unschedulable"
+
+
+def _pod_group_workload(group: Object) -> str:
+    name = at(group, "spec.workloadRef.workloadName") or at(group, "spec.podGroupTemplateRef.workload.workloadName")
+    return str(name or NONE)
 
 
 POD_GROUP = (
     NAME,
     column("Policy", lambda group: "Gang" if at(group, "spec.schedulingPolicy.gang") else "Basic"),
-    column("Workload", "spec.podGroupTemplateRef.workload.workloadName", default=NONE),
+    column("Workload", _pod_group_workload),
     column("Status", _pod_group_status),
     AGE,
 )

@@ -2,7 +2,9 @@
 
 from kajitori.api.conversions.autoscaling import objects_in
 from kajitori.api.defaults.filling import fill, part
+from kajitori.api.defaults.status import keep_status
 from kajitori.api.meta import Object
+from kajitori.upstream.features import enabled
 
 CPU_UTILIZATION_PERCENT = 80
 
@@ -30,6 +32,18 @@ def default_autoscaler_v1(autoscaler: Object) -> None:
 
 def prepare_autoscaler(autoscaler: Object) -> None:
     autoscaler["status"] = {"desiredReplicas": 0, "currentMetrics": None}
+    _begin_generation(autoscaler)
+
+
+def _begin_generation(autoscaler: Object) -> None:
+    if enabled("HPAGeneration"):
+        autoscaler["metadata"]["generation"] = 1
+
+
+def prepare_autoscaler_update(new: Object, old: Object) -> None:
+    keep_status(new, old)
+    if enabled("HPAGeneration") and new["spec"] != old["spec"]:
+        new["metadata"]["generation"] = old["metadata"].get("generation", 0) + 1
 
 
 def default_status_metrics(new: Object, old: Object, now: str) -> None:
@@ -41,6 +55,7 @@ def default_status_metrics(new: Object, old: Object, now: str) -> None:
 
 def prepare_autoscaler_v1(autoscaler: Object) -> None:
     autoscaler["status"] = {"currentReplicas": 0, "desiredReplicas": 0}
+    _begin_generation(autoscaler)
 
 
 def prepare_disruption_budget(budget: Object) -> None:

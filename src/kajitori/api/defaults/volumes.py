@@ -7,6 +7,7 @@ from kajitori.api.defaults.filling import each, fill, fill_zero, null_if_empty, 
 from kajitori.api.defaults.status import keep_status
 from kajitori.api.meta import Object
 from kajitori.api.values.images import default_pull_policy
+from kajitori.upstream.features import enabled
 
 FILE_MODE = 0o644
 
@@ -125,6 +126,8 @@ def default_csi_driver(driver: Object) -> None:
         seLinuxMount=False,
     )
     fill_zero(spec, volumeLifecycleModes=["Persistent"])
+    if enabled("VolumeLimitScaling"):
+        fill(spec, preventPodSchedulingIfMissing=False)
 
 
 def prepare_attachment(attachment: Object) -> None:

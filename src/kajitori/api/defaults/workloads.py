@@ -5,6 +5,7 @@ from kajitori.api.defaults.pods import default_pod_template
 from kajitori.api.defaults.volumes import default_claim
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_value_errors
+from kajitori.upstream.features import enabled
 
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
@@ -102,6 +103,8 @@ def default_stateful_set(stateful_set: Object) -> None:
     rolling = strategy.get("rollingUpdate")
     if strategy["type"] == "RollingUpdate" and rolling is not None:
         fill(rolling, partition=0)
+        if enabled("MaxUnavailableStatefulSet"):
+            fill(rolling, maxUnavailable=1)
     fill_zero(part(spec, "persistentVolumeClaimRetentionPolicy"), whenDeleted="Retain", whenScaled="Retain")
     default_pod_template(part(spec, "template"))
     for claim in each(spec, "volumeClaimTemplates"):

@@ -3,7 +3,6 @@
 from kajitori.api.columns import workloads as workloads_columns
 from kajitori.api.conversions.autoscaling import from_v2, to_v2
 from kajitori.api.defaults import scaling
-from kajitori.api.defaults.status import keep_status
 from kajitori.api.resource import Resource
 from kajitori.api.subresource import status
 from kajitori.api.validation import scaling as scaling_validation
@@ -23,7 +22,7 @@ HORIZONTAL_POD_AUTOSCALER = Resource(
     validate=scaling_validation.validate_autoscaler,
     revalidate=scaling_validation.revalidate_autoscaler,
     prepare_create=scaling.prepare_autoscaler,
-    prepare_update=keep_status,
+    prepare_update=scaling.prepare_autoscaler_update,
 )
 
 HORIZONTAL_POD_AUTOSCALER_V1 = Resource(
@@ -40,7 +39,7 @@ HORIZONTAL_POD_AUTOSCALER_V1 = Resource(
     validate=scaling_validation.validate_autoscaler_v1,
     revalidate=scaling_validation.revalidate_autoscaler_v1,
     prepare_create=scaling.prepare_autoscaler_v1,
-    prepare_update=keep_status,
+    prepare_update=scaling.prepare_autoscaler_update,
     stored_as=HORIZONTAL_POD_AUTOSCALER,
     to_stored=to_v2,
     from_stored=from_v2,

@@ -357,7 +357,7 @@ SERVICE = Resource(
     prepare_create=prepare_service,
     prepare_update=prepare_service_update,
     warnings=networks_warnings.service_warnings,
-    writes=Writes(name_errors=names.label_errors, create_on_update=True, upstream_key="services/specs"),
+    writes=Writes(name_errors=names.service_errors, create_on_update=True, upstream_key="services/specs"),
     deletes=Deletes(shows_object=True),
 )
 

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.selectors import node_selector_requirement
+from kajitori.upstream.features import enabled
 
 DECLARED_FEATURES = (
     "InPlacePodLevelResourcesVerticalScaling",
@@ -12,6 +13,12 @@ DECLARED_FEATURES = (
     "RestartAllContainersOnContainerExits",
 )
 """Features that pods may require of a node, because older nodes lack them (KEP-5328)."""
+
+
+def declared_features() -> Object:
+    """That part of a node's status."""
+    return {"declaredFeatures": list(filter(enabled, DECLARED_FEATURES))} if enabled("NodeDeclaredFeatures") else {}
+
 
 # Daemons stay on a node in trouble, because they may repair it. The scheduler reads these tolerations too.
 _DAEMON_TOLERATIONS = (

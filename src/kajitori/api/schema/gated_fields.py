@@ -1,35 +1,66 @@
 """Drops the fields of features whose gates are off, as upstream does before it validates an object.
 
 This follows the calculation of managedFields and mutating admission, which both still see such a field.
+
+Gated fields of pod groups and those that are new in the preview are rejected instead, because Kajitori cannot be
+compared with upstream there.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from copy import deepcopy
 from typing import Any
 
+from kajitori.api.errors import Invalid
+from kajitori.api.field_errors import FieldError, forbidden
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.schema.definitions import definitions, reference
+from kajitori.api.schema.gated_pod_specs import DROPS
 from kajitori.upstream.features import active, enabled, per_features
 from kajitori.upstream.gates import gates
 
 _EACH = "*"
 """In a path, every item of a list or value of a map."""
+_POD_SPEC = "io.k8s.api.core.v1.PodSpec"
 _NOT_DROPPED = (
     "io.k8s.api.core.v1.ContainerStatus.stopSignal",  # upstream keeps it
-    "io.k8s.api.core.v1.PodSpec.schedulingGroup",  # its gate can be on; admission drops it with a warning
+    f"{_POD_SPEC}.schedulingGroup",  # admission drops it with a warning
     "io.k8s.api.core.v1.TypedObjectReference.namespace",  # a claim loses the whole reference; see `defaults.volumes`
-    "io.k8s.api.scheduling.",  # validation rejects them
 )
 _Path = tuple[str, ...]
 
 
 def drop_gated_fields(resource: Resource, new: Object, old: Object | None = None) -> None:
     """Changes `new`. An update keeps a feature that the stored object already uses."""
-    for paths in _paths_by_gate((resource.stored_as or resource).definition):
+    definition = (resource.stored_as or resource).definition
+    for paths in _dropped_paths(definition):
         found = [(holder, path[-1]) for path in paths for holder in _holders(new, path)]
         if found and not (old and any(_holders(old, path) for path in paths)):
             for holder, name in found:
                 holder.pop(name, None)
+    for gate, path in _pod_spec_drops(definition):
+        if not (old and any(DROPS[gate](deepcopy(spec)) for spec in _holders(old, path))):
+            for spec in _holders(new, path):
+                DROPS[gate](spec)
+
+
+def unsupported_fields(resource: Resource, new: Object, old: Object | None = None) -> list[FieldError]:
+    """Errors for the gated fields that are not dropped. The copy of another cluster may have stored one."""
+    return [
+        forbidden(".".join(path).replace(f".{_EACH}", "[*]"), f"needs the feature gate {gate}, which is not supported")
+        for path, gate in _rejected_paths(resource.definition)
+        if _is_set(new, path) and not (old and _is_set(old, path))
+    ]
+
+
+def reject_unsupported_fields(resource: Resource, new: Object, old: Object | None = None) -> None:
+    """Raises Invalid."""
+    if errors := unsupported_fields(resource, new, old):
+        raise Invalid.of(resource.group, resource.kind, new["metadata"].get("name") or "", errors)
+
+
+def _is_set(obj: Object, path: _Path) -> bool:
+    return any(holder[path[-1]] not in (None, "", {}, []) for holder in _holders(obj, path))
 
 
 def _holders(obj: Object, path: _Path) -> list[Object]:
@@ -46,22 +77,43 @@ def _holders(obj: Object, path: _Path) -> list[Object]:
 
 
 @per_features
-def _paths_by_gate(definition: str) -> tuple[tuple[_Path, ...], ...]:
-    if definition not in definitions():
-        return ()
-    disabled = {
-        field: name for name, gate in gates(active().minor).items() if not enabled(name) for field in gate.fields
-    }
+def _disabled() -> Mapping[str, str]:
+    """The gate that is off, by field."""
+    off = {name: gate for name, gate in gates(active().minor).items() if not enabled(name) and name not in DROPS}
+    return {field: name for name, gate in off.items() for field in gate.fields if field not in _NOT_DROPPED}
+
+
+@per_features
+def _rejected() -> frozenset[str]:
+    known = {field for gate in gates().values() for field in gate.fields}
+    return frozenset(field for field in _disabled() if field not in known or field.startswith("io.k8s.api.scheduling."))
+
+
+@per_features
+def _dropped_paths(definition: str) -> tuple[tuple[_Path, ...], ...]:
+    """One tuple of paths for each gate."""
     found: dict[str, list[_Path]] = {}
-    for field, path in _fields(definition, (), ()):
-        if field in disabled and not field.startswith(_NOT_DROPPED):
-            found.setdefault(disabled[field], []).append(path)
+    for field, path in _fields(definition):
+        if field in _disabled() and field not in _rejected():
+            found.setdefault(_disabled()[field], []).append(path)
     return tuple(map(tuple, found.values()))
 
 
-def _fields(definition: str, path: _Path, parents: tuple[str, ...]) -> Iterator[tuple[str, _Path]]:
+@per_features
+def _rejected_paths(definition: str) -> tuple[tuple[_Path, str], ...]:
+    return tuple((path, _disabled()[field]) for field, path in _fields(definition) if field in _rejected())
+
+
+@per_features
+def _pod_spec_drops(definition: str) -> tuple[tuple[str, _Path], ...]:
+    """Each gate with the path of a field that every pod spec has."""
+    paths = [path for field, path in _fields(definition) if field == f"{_POD_SPEC}.containers"]
+    return tuple((gate, path) for gate in DROPS if not enabled(gate) for path in paths)
+
+
+def _fields(definition: str, path: _Path = (), parents: tuple[str, ...] = ()) -> Iterator[tuple[str, _Path]]:
     """Every field below a definition, with its path. A recursive type is entered once."""
-    for name, schema in definitions()[definition].get("properties", {}).items():
+    for name, schema in definitions().get(definition, {}).get("properties", {}).items():
         below = (*path, name)
         yield f"{definition}.{name}", below
         while isinstance(element := schema.get("items") or schema.get("additionalProperties"), dict):

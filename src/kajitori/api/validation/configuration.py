@@ -15,7 +15,7 @@ from kajitori.api.field_errors import (
     required,
     too_long,
 )
-from kajitori.api.formats import CIDR_RULE, cidr_errors, config_key_errors
+from kajitori.api.formats import CIDR_RULE, cidr_errors, config_key_errors, legacy_cidr_errors
 from kajitori.api.meta import Object
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.selectors import label_key_errors, label_value_errors
@@ -368,7 +368,7 @@ def _node(spec: Object, status: Object) -> Errors:
     yield from _declared_features(status.get("declaredFeatures") or [])
     blocks = spec.get("podCIDRs") or []
     for index, block in enumerate(blocks):
-        yield from must(f"spec.podCIDRs[{index}]", block, cidr_errors(block))
+        yield from must(f"spec.podCIDRs[{index}]", block, legacy_cidr_errors(block))
     families = [":" in block for block in blocks]
     malformed = next((index for index, block in enumerate(blocks) if CIDR_RULE in cidr_errors(block)), None)
     if malformed is not None and blocks[1:]:

@@ -33,6 +33,7 @@ from kajitori.api.validation.checks import (
 from kajitori.api.validation.downward import env_field_reference, resource_field_reference
 from kajitori.api.validation.resources import requirements
 from kajitori.api.validation.security import container_security
+from kajitori.upstream.features import enabled
 
 _PROTOCOLS = ("SCTP", "TCP", "UDP")
 _PULL_POLICIES = ("Always", "IfNotPresent", "Never")
@@ -73,10 +74,15 @@ def init_containers(path: str, containers: Sequence[Object], context: PodContext
     for index, container in enumerate(containers):
         at = f"{path}[{index}]"
         yield from _common(at, container, context)
-        yield from _restart_rules(at, container)
+        is_sidecar = container.get("restartPolicy") == "Always"
+        if is_sidecar and container.get("restartPolicyRules") and not enabled("RestartAllContainersOnContainerExits"):
+            detail = "restartPolicyRules are not allowed for init containers with restart policy Always"
+            yield forbidden(f"{at}.restartPolicyRules", detail)
+        else:
+            yield from _restart_rules(at, container)
         yield from _unique_name(at, container, context)
         yield from _host_port_conflicts(path, [container], first=index)
-        if container.get("restartPolicy") == "Always":
+        if is_sidecar:
             yield from _lifecycle(f"{at}.lifecycle", container.get("lifecycle"), context)
             yield from _probes(at, container, context)
         else:
@@ -214,8 +220,8 @@ def _env_source(path: str, source: Object, has_value: bool) -> Errors:
         else:
             yield from relative_path(f"{path}.fileKeyRef.path", reference["path"])
     if not given:
-        listed = "`fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
-        yield invalid(path, "", f"must specify one of: {listed}")
+        *others, last = (f"`{name}`" for name in _ENV_SOURCES if name != "fileKeyRef" or enabled("EnvFiles"))
+        yield invalid(path, "", f"must specify one of: {', '.join(others)} or {last}")
     elif has_value:
         yield invalid(path, "", "may not be specified when `value` is not empty")
     elif len(given) > 1:
@@ -322,8 +328,9 @@ def _restart_rules(path: str, container: Object) -> Errors:
         yield unsupported(f"{path}.restartPolicy", policy, _RESTART_POLICIES)
     if container.get("restartPolicyRules") and policy is None:
         yield required(f"{path}.restartPolicy", "must specify restartPolicy when restart rules are used")
+    actions = ("Restart", "RestartAllContainers") if enabled("RestartAllContainersOnContainerExits") else ("Restart",)
     for rule, at in each(container, "restartPolicyRules", path):
-        yield from one_of(f"{at}.action", rule.get("action"), ("Restart", "RestartAllContainers"))
+        yield from one_of(f"{at}.action", rule.get("action"), actions)
         codes = rule.get("exitCodes")
         if codes is None:
             yield required(f"{at}.exitCodes", "must be specified")

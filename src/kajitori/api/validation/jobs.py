@@ -31,6 +31,7 @@ from kajitori.api.validation.indexed_jobs import changes_indexes, completion_mod
 from kajitori.api.validation.pods import pod_template
 from kajitori.api.validation.workloads import labels_match, parsed_selector
 from kajitori.api.values.cron import InvalidSchedule, parse_cron
+from kajitori.upstream.features import enabled
 
 _PREFIX = "batch.kubernetes.io/"
 _CRON_JOB_NAME_MAX = 52
@@ -207,16 +208,25 @@ def _job_update(new: Object, old: Object, status: Object) -> Errors:
     yield from _completions_update(new, old)
     yield from unchanged("spec.selector", "meta.LabelSelector", new.get("selector"), old.get("selector"))
     after, before = new.get("template") or {}, old.get("template") or {}
-    if _rests(old, status):
-        if _without_resources(after) != _without_resources(before):
-            yield invalid("spec.template.spec", as_shown("core.PodSpec", after.get("spec") or {}), "field is immutable")
-    elif after != before:
-        yield invalid("spec.template", as_shown("core.PodTemplateSpec", after), "field is immutable")
+    if after != before:
+        yield from _template_update(after, before, old, status)
     for name in _IMMUTABLE:
         if struct := _STRUCTS.get(name):
             yield from unchanged(f"spec.{name}", struct, new.get(name), old.get(name))
         else:
             yield from same_as_before(f"spec.{name}", new.get(name), old.get(name))
+
+
+def _template_update(after: Object, before: Object, spec: Object, status: Object) -> Errors:
+    """The scheduling constraints and resources of a suspended job may change (KEP-2926, KEP-5440)."""
+    rests = _rests(spec, status)
+    may_move = rests if enabled("MutableSchedulingDirectivesForSuspendedJobs") else _awaits_start(spec, status)
+    new, old = (_without_directives(each) if may_move else each for each in (after, before))
+    if rests and enabled("MutablePodResourcesForSuspendedJobs"):
+        if _without_resources(new) != _without_resources(old):
+            yield invalid("spec.template.spec", as_shown("core.PodSpec", after.get("spec") or {}), "field is immutable")
+    elif new != old:
+        yield invalid("spec.template", as_shown("core.PodTemplateSpec", after), "field is immutable")
 
 
 def _completions_update(new: Object, old: Object) -> Errors:
@@ -237,14 +247,21 @@ def _rests(spec: Object, status: Object) -> bool:
     return not status.get("startTime") or condition_is({"status": status}, "Suspended")
 
 
-def _without_resources(template: Object) -> Object:
-    """The part of the pod template that cannot change while a job is suspended. Scheduling constraints and resources
-    may (KEP-2926, KEP-5440)."""
+def _awaits_start(spec: Object, status: Object) -> bool:
+    return bool(spec.get("suspend")) and not status.get("startTime")
+
+
+def _without_directives(template: Object) -> Object:
     directives = ("nodeSelector", "affinity", "tolerations", "schedulingGates")
     spec = {k: v for k, v in (template.get("spec") or {}).items() if k not in directives}
     affinity = (template.get("spec") or {}).get("affinity") or {}
     if elsewhere := {k: v for k, v in affinity.items() if k != "nodeAffinity"}:
         spec["affinity"] = elsewhere
+    return {"spec": spec}
+
+
+def _without_resources(template: Object) -> Object:
+    spec = dict(template.get("spec") or {})
     for name in ("containers", "initContainers"):
         spec[name] = [{k: v for k, v in c.items() if k != "resources"} for c in spec.get(name) or ()]
     return spec

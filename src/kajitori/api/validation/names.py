@@ -26,6 +26,7 @@ def address_errors(name: str, prefix: bool) -> list[str]:
 
 
 subdomain_errors, label_errors = _rule(formats.subdomain_errors), _rule(formats.label_errors)
+service_errors = _rule(formats.service_name_errors)
 declared_subdomain_errors = _rule(formats.by_pattern(formats.SUBDOMAIN, formats.SUBDOMAIN_RULE, 253, "bytes"))
 """The same rule in other words: upstream generates it from the declarations of some kinds."""
 

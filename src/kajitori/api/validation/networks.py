@@ -9,8 +9,10 @@ from kajitori.api.formats import (
     cidr_errors,
     is_ip,
     label_errors,
+    legacy_cidr_errors,
     path_segment_errors,
     port_name_errors,
+    service_name_errors,
     subdomain_errors,
     wildcard_errors,
 )
@@ -116,7 +118,7 @@ def _backend(path: str, backend: Object) -> Errors:
     elif service is None:
         yield invalid(path, "", "resource or service backend is required")
     else:
-        yield from must_be_given(f"{path}.service.name", service.get("name"), label_errors)
+        yield from must_be_given(f"{path}.service.name", service.get("name"), service_name_errors)
         port = service.get("port") or {}
         if port.get("name") and port.get("number"):
             yield invalid(path, "", "cannot set both port name & port number")
@@ -212,11 +214,11 @@ def _ip_block(path: str, block: Object) -> Errors:
     if not cidr:
         yield required(f"{path}.cidr")
         return
-    problems = cidr_errors(cidr)
+    problems = legacy_cidr_errors(cidr)
     yield from must(f"{path}.cidr", cidr, problems)
     for index, excluded in enumerate(() if CIDR_RULE in problems else block.get("except") or ()):
         at = f"{path}.except[{index}]"
-        excluded_problems = cidr_errors(excluded)
+        excluded_problems = legacy_cidr_errors(excluded)
         yield from must(at, excluded, excluded_problems)
         if not problems and not excluded_problems and not _strictly_inside(excluded, cidr):
             yield invalid(at, excluded, "must be a strict subset of `cidr`")

@@ -1,5 +1,7 @@
 """Validates Workloads and PodGroups."""
 
+from copy import deepcopy
+
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, path_segment_errors, subdomain_errors
 from kajitori.api.meta import Object
@@ -7,14 +9,6 @@ from kajitori.api.validation.checks import Errors, distinct, each, limited, must
 from kajitori.api.validation.statuses import conditions
 
 _TEMPLATES_MAX = 8
-_UNSUPPORTED = {
-    "schedulingConstraints": "TopologyAwareWorkloadScheduling",
-    "resourceClaims": "DRAWorkloadResourceClaims",
-    "disruptionMode": "WorkloadAwarePreemption",
-    "priorityClassName": "WorkloadAwarePreemption",
-    "priority": "WorkloadAwarePreemption",
-}
-"""Fields of further alpha features, with their gates. Upstream drops them silently while the gate is off."""
 
 
 def validate_workload(workload: Object) -> list[FieldError]:
@@ -40,8 +34,15 @@ def validate_pod_group(group: Object) -> list[FieldError]:
     spec = group.get("spec") or {}
     return [
         *first_errors(_template_reference("spec.podGroupTemplateRef", spec.get("podGroupTemplateRef"))),
+        *first_errors(_workload_reference("spec.workloadRef", spec.get("workloadRef"))),
         *first_errors(_group_spec("spec", spec)),
     ]
+
+
+def _workload_reference(path: str, reference: Object | None) -> Errors:
+    if reference is not None:
+        yield from must_be_given(f"{path}.workloadName", reference.get("workloadName"), subdomain_errors)
+        yield from must_be_given(f"{path}.templateName", reference.get("templateName"), label_errors)
 
 
 def _template_reference(path: str, reference: Object | None) -> Errors:
@@ -66,9 +67,24 @@ def _group_spec(path: str, spec: Object) -> Errors:
             yield required(f"{at}.gang.minCount")
         elif count < 1:
             yield invalid(f"{at}.gang.minCount", count, "must be greater than or equal to 1")
-    for field, gate in _UNSUPPORTED.items():
-        if spec.get(field) not in (None, "", []):
-            yield forbidden(f"{path}.{field}", f"needs the feature gate {gate}, which Kajitori does not implement")
+    # In v1alpha2, these fields have a gate, and are rejected before validation.
+    for field in ("priority", "priorityClassName"):
+        if spec.get(field):
+            yield forbidden(f"{path}.{field}", "the priority of a group is not supported: set it in the group's pods")
+    if spec.get("disruptionMode") not in (None, "", {"single": {}}):
+        yield forbidden(f"{path}.disruptionMode", "only `single` is supported: pods are preempted one by one")
+
+
+def validate_beta_update(new: Object, old: Object) -> list[FieldError]:
+    """In v1beta1, the size of a gang may change."""
+    return validate_unchanged_spec(_without_sizes(new), _without_sizes(old))
+
+
+def _without_sizes(obj: Object) -> Object:
+    spec = deepcopy(obj.get("spec") or {})
+    for holder in (spec, *(spec.get("podGroupTemplates") or ())):
+        ((holder.get("schedulingPolicy") or {}).get("gang") or {}).pop("minCount", None)
+    return {"spec": spec}
 
 
 def validate_unchanged_spec(new: Object, old: Object) -> list[FieldError]:

@@ -10,6 +10,7 @@ from kajitori.api.schema.internal_shapes import as_shown, difference, list_as_sh
 from kajitori.api.validation.checks import Errors
 from kajitori.api.validation.immutability import same
 from kajitori.api.validation.placement import tolerations
+from kajitori.upstream.features import enabled
 
 _MUTABLE = (
     "`spec.containers[*].image`",
@@ -188,6 +189,13 @@ def validate_ephemeral_update(new: Object, old: Object) -> list[FieldError]:
     return errors
 
 
+_NO_POD_RESIZE = (
+    "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature "
+    "gate is disabled"
+)
+_INIT_RESIZE = "InPlacePodVerticalScalingInitContainers"
+
+
 def validate_resize_update(new: Object, old: Object) -> list[FieldError]:
     """Checks the `resize` subresource: only CPU and memory may change, and the QoS class must stay the same
     (KEP-1287)."""
@@ -224,6 +232,9 @@ def _resize(new: Object, old: Object) -> Errors:
 def _pod_level_resize(spec: Object, before: Object) -> Errors:
     after, was = spec.get("resources"), before.get("resources")
     if not any((each or {}).get(kind) for each in (after, was) for kind in ("requests", "limits")):
+        return
+    if not enabled("InPlacePodLevelResourcesVerticalScaling"):
+        yield forbidden("[]", _NO_POD_RESIZE)
         return
     if was is not None and after is None:
         yield forbidden("spec.resources", "pod-level resources cannot be removed")
@@ -265,6 +276,9 @@ def _container_resizes(spec: Object, before: Object) -> Errors:
     ):
         path, resized = f"spec.initContainers[{index}]", not same(container, old)
         container["resources"] = _without_resize(container.get("resources"), old.get("resources"))
+        if resized and container.get("restartPolicy") != "Always" and not enabled(_INIT_RESIZE):
+            yield forbidden("spec", "resources for non-sidecar init containers are immutable")
+            continue
         if not same(container, old):
             yield forbidden(path, "only cpu and memory resources for init or sidecar containers are mutable")
         if resized and container.get("restartPolicy") != "Always":

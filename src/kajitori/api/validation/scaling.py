@@ -21,6 +21,7 @@ from kajitori.api.validation.checks import (
 from kajitori.api.validation.placement import tolerations
 from kajitori.api.validation.resources import container_resource_name, requirements
 from kajitori.api.values.quantity import parse
+from kajitori.upstream.features import enabled
 
 _METRICS = {
     "ContainerResource": "containerResource",
@@ -46,7 +47,8 @@ def revalidate_autoscaler(new: Object, old: Object) -> list[FieldError]:
         reference = autoscaler["spec"].get("scaleTargetRef") or {}
         return reference.get("kind") or "", reference.get("apiVersion") or ""
 
-    return first_errors(_autoscaler(new["spec"], same_target=target(new) == target(old)))
+    was_zero = old["spec"].get("minReplicas") == 0
+    return first_errors(_autoscaler(new["spec"], same_target=target(new) == target(old), was_zero=was_zero))
 
 
 def validate_autoscaler_v1(autoscaler: Object) -> list[FieldError]:
@@ -58,10 +60,11 @@ def revalidate_autoscaler_v1(new: Object, old: Object) -> list[FieldError]:
     return revalidate_autoscaler(to_v2(new), to_v2(old))
 
 
-def _autoscaler(spec: Object, *, same_target: bool = False) -> Errors:
+def _autoscaler(spec: Object, *, same_target: bool = False, was_zero: bool = False) -> Errors:
     least, most = spec.get("minReplicas"), spec.get("maxReplicas", 0)
-    if least is not None and least < 1:
-        yield invalid("spec.minReplicas", least, "must be greater than or equal to 1")
+    lowest = 0 if was_zero or enabled("HPAScaleToZero") else 1
+    if least is not None and least < lowest:
+        yield invalid("spec.minReplicas", least, f"must be greater than or equal to {lowest}")
     if most == 0:
         yield required("spec.maxReplicas", "must be set and greater than 0")
     elif most < 0:

@@ -12,7 +12,14 @@ from kajitori.api.field_errors import (
     required,
     too_many,
 )
-from kajitori.api.formats import canonical_ip_errors, cidr_errors, ip_errors, is_ip, label_errors, subdomain_errors
+from kajitori.api.formats import (
+    canonical_ip_errors,
+    ip_errors,
+    is_ip,
+    label_errors,
+    legacy_cidr_errors,
+    subdomain_errors,
+)
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import (
@@ -150,7 +157,7 @@ def _load_balancer(spec: Object, kind: str) -> Errors:
         yield forbidden("spec.LoadBalancerSourceRanges", "may only be used when `type` is 'LoadBalancer'")
     for index, block in enumerate(spec.get("loadBalancerSourceRanges") or ()):
         block = block.strip()
-        yield from must(f"spec.LoadBalancerSourceRanges[{index}]", block, cidr_errors(block))
+        yield from must(f"spec.LoadBalancerSourceRanges[{index}]", block, legacy_cidr_errors(block))
     allocates = spec.get("allocateLoadBalancerNodePorts")
     if kind == "LoadBalancer" and allocates is None:
         yield required("spec.allocateLoadBalancerNodePorts")

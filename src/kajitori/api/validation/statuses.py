@@ -11,6 +11,7 @@ from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import Errors, each, must, unsupported
 from kajitori.api.validation.container_statuses import container_statuses, extended_claim
 from kajitori.api.values.json_path import syntax_error
+from kajitori.upstream.features import enabled
 
 Rule = Callable[[Object, Object], list[FieldError]]
 
@@ -182,7 +183,7 @@ def _pod_status(pod: Object, status: Object, old: Object, before: Object) -> Err
     nominated = status.get("nominatedNodeName")
     if nominated and nominated != before.get("nominatedNodeName"):
         yield from must("status.nominatedNodeName", nominated, subdomain_errors(nominated))
-        if old["spec"].get("nodeName"):
+        if old["spec"].get("nodeName") and enabled("ClearingNominatedNodeNameAfterBinding"):
             yield forbidden("status.nominatedNodeName", "may not be set on pods that are already bound to a node")
     if (status.get("observedGeneration") or 0) < 0:
         yield invalid("status.observedGeneration", status["observedGeneration"], "must be a non-negative integer")

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from kajitori.api.meta import Object
 from kajitori.api.values import quantity
 from kajitori.api.warnings.placement import deprecated_label, selector_warnings, term_warnings
+from kajitori.upstream.features import enabled
 
 GONE = {
     "photonPersistentDisk": "deprecated in v1.11, non-functional in v1.16+",
@@ -101,4 +102,6 @@ def driver_warnings(new: Object, old: Object | None) -> list[str]:
     spec = new.get("spec") or {}
     asked = spec.get("tokenRequests") or []
     before = ((old.get("spec") or {}).get("tokenRequests") or []) if old is not None else None
+    if not enabled("CSIServiceAccountTokenSecrets"):
+        return []
     return [_TOKENS] if asked and asked != before and spec.get("serviceAccountTokenInSecrets") is None else []

@@ -7,6 +7,7 @@ from kajitori.api.meta import Object, labels_of
 from kajitori.api.objects.pods import amount, node_name, pod_requests
 from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
+from kajitori.upstream.features import enabled
 
 _TOPOLOGY = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 _OS = "kubernetes.io/os"
@@ -14,7 +15,7 @@ _OS = "kubernetes.io/os"
 
 def shared_labels(objects: Objects, node: str) -> dict[str, str]:
     """The labels that a node shares with its pods (KEP-4742)."""
-    labels = objects.cached_labels(core.NODE, node)
+    labels = objects.cached_labels(core.NODE, node) if enabled("PodTopologyLabelsAdmission") else {}
     return {key: labels[key] for key in _TOPOLOGY if key in labels}
 
 

@@ -8,7 +8,7 @@ from kajitori.apiserver.admission.pod_templates import SPECS, spec_at
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
 _POD_GROUPS = frozenset({(POD_GROUP.group, POD_GROUP.plural)})
-_FIELD = "schedulingGroup"
+_FIELD, _TEMPLATE = "schedulingGroup", "podGroupTemplateName"
 
 
 class PodGroupProtection(Plugin):
@@ -33,12 +33,13 @@ class PodGroupWorkloadExists(Plugin):
     async def validate(self, request: AdmissionRequest) -> None:
         if request.operation is not Operation.CREATE or request.subresource:
             return
-        reference = ((subject(request).get("spec") or {}).get("podGroupTemplateRef") or {}).get("workload")
+        spec = subject(request).get("spec") or {}
+        reference = spec.get("workloadRef") or (spec.get("podGroupTemplateRef") or {}).get("workload")
         if reference and (problem := await self._problem(reference, request.namespace)):
             raise rejection(request, f"PodGroup rejected: {problem}")
 
     async def _problem(self, reference: Object, namespace: str) -> str:
-        name, template = reference.get("workloadName") or "", reference.get("podGroupTemplateName")
+        name, template = reference.get("workloadName") or "", reference.get("templateName", reference.get(_TEMPLATE))
         try:
             workload = await self._objects.get(WORKLOAD, name, namespace)
         except NotFound:

@@ -17,6 +17,7 @@ from kajitori.apiserver.authz.impersonation_modes import account_name
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Objects, User, Verdict, decided
 from kajitori.apiserver.requests.rejections import forbidden_message
+from kajitori.upstream.features import enabled
 
 _GROUP, _CLAIMS = "resource.k8s.io", "resourceclaims"
 _LABEL = "resource.kubernetes.io/admin-access"
@@ -66,6 +67,8 @@ class ClaimHooks(_AdminAccess):
         after, before = new.get("status") or {}, old.get("status") or {}
         if not any(_given(before)):
             await self._check(new, _given(after))
+        if not enabled("DRAResourceClaimGranularStatusAuthorization"):
+            return
         errors = [*await self._binding(context, after, before), *await self._devices(new, context, after, before)]
         if errors:
             raise self._invalid(new, errors)

@@ -13,6 +13,7 @@ from kajitori.api.errors import Forbidden
 from kajitori.apiserver.authn.service_accounts import NODE_NAME
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, Authorizer, User, Verdict, decided
 from kajitori.apiserver.requests.rejections import forbidden
+from kajitori.upstream.features import enabled
 
 _NODE, _ACCOUNT = "system:node:", "system:serviceaccount:"
 _KNOWN = "authentication.k8s.io"
@@ -26,7 +27,7 @@ _MANY = 4
 async def acting(wanted: User, asked: Attributes, authorizer: Authorizer) -> tuple[User, str]:
     """Returns the complete user, and the verb of the constrained mode that allowed it. Raises Forbidden."""
     rejected: Forbidden | None = None
-    for mode, fits in _MODES:
+    for mode, fits in _MODES if enabled("ConstrainedImpersonation") else ():
         if not fits(wanted, asked.user):
             continue
         verb, sender = f"impersonate:{mode}", _sender(mode, asked.user)

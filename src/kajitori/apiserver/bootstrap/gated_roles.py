@@ -32,6 +32,9 @@ _RULES = {
             _READ_TAINT_RULES,
         ],
     },
+    "PersistentVolumeClaimUnusedSinceTime": {
+        f"{_CONTROLLER}pvc-protection-controller": ["update core persistentvolumeclaims/status"],
+    },
     "StorageVersionMigrator": {
         f"{_CONTROLLER}storage-version-migrator-controller": [
             "create,list,patch * *",

@@ -16,6 +16,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.kit.version import served_version
+from kajitori.upstream.features import active
 
 CLUSTER = "kajitori-cluster"
 """The ConfigMap in kube-system with the facts that our own nodes need."""
@@ -113,6 +114,7 @@ def _own_facts(facts: JoiningFacts) -> Mapping[str, str]:
         "nodeNetwork": facts.node_network,
         "dnsIP": facts.dns_ip,
         "clusterDomain": facts.cluster_domain,
+        "kubernetesVersion": active().release,
         "port": str(facts.port),
         CAS: facts.ca.decode(),
     }

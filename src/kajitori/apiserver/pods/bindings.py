@@ -14,6 +14,7 @@ from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContex
 from kajitori.apiserver.rest.metadata import SYSTEM_FIELDS
 from kajitori.apiserver.rest.unstored import is_dry_run, only, read_part, success
 from kajitori.kit.clock import Clock
+from kajitori.upstream.features import enabled
 
 
 class Bindings:
@@ -101,7 +102,8 @@ def _bound(pod: Object, binding: Object, labels: Mapping[str, str], now: str) ->
     if labels:
         metadata["labels"] = {**(metadata.get("labels") or {}), **labels}
     # The nomination is only a hint until the pod is assigned.
-    status.pop("nominatedNodeName", None)
+    if enabled("ClearingNominatedNodeNameAfterBinding"):
+        status.pop("nominatedNodeName", None)
     conditions = status["conditions"] = [{**each} for each in status.get("conditions") or ()]
     set_condition(conditions, {"type": "PodScheduled", "status": "True", "lastProbeTime": None}, now)
     for condition in conditions:

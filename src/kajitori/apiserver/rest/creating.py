@@ -9,7 +9,7 @@ from kajitori.api.meta import Object
 from kajitori.api.patch import managed_fields
 from kajitori.api.patch.configuration import untyped
 from kajitori.api.resource import Resource
-from kajitori.api.schema.gated_fields import drop_gated_fields
+from kajitori.api.schema.gated_fields import drop_gated_fields, reject_unsupported_fields
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
@@ -173,6 +173,7 @@ def prepare(backend: Backend, resource: Resource, obj: Object, namespace: str) -
     if resource.has_subresource("status") and not resource.writes.status_at_creation:
         obj.pop("status", None)
     drop_gated_fields(resource, obj)
+    reject_unsupported_fields(resource, obj)
     if resource.prepare_create is not None:
         resource.prepare_create(obj)
     for hook in backend.hooks_of(resource):

@@ -6,7 +6,7 @@ The main endpoint changes everything but the status. The declaration of a kind h
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.api.schema.gated_fields import drop_gated_fields
+from kajitori.api.schema.gated_fields import drop_gated_fields, reject_unsupported_fields
 from kajitori.api.subresource import Merge
 from kajitori.apiserver.rest import generations
 from kajitori.apiserver.rest import metadata as object_meta
@@ -55,6 +55,7 @@ def settle(resource: Resource, wanted: Object, old: Object, subresource: str, no
         if new["metadata"]["managedFields"] is None:
             del new["metadata"]["managedFields"]
     drop_gated_fields(resource, new, old)
+    reject_unsupported_fields(resource, new, old)
     if not subresource:
         if resource.prepare_update is not None:
             resource.prepare_update(new, old)

@@ -9,6 +9,7 @@ from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
+from kajitori.api.schema.gated_fields import reject_unsupported_fields
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authn.service_accounts import TokenIssuer
 from kajitori.apiserver.requests.interfaces import Authorizer, Objects
@@ -70,6 +71,7 @@ class TokenRequests:
         only(context, "POST")
         posted = read_posted(context, TOKEN_REQUEST, self._clock, keep=SYSTEM_FIELDS, default=default_token_request)
         request, account = await self._settle(context, posted)
+        reject_unsupported_fields(TOKEN_REQUEST, request)
         metadata, spec = request["metadata"], request["spec"]
         bound, node = await self._bound(spec.get("boundObjectRef"), account)
         now_s = self._clock.now()

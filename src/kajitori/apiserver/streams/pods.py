@@ -28,6 +28,7 @@ from kajitori.apiserver.streams.tunnel import pass_through, wants_upgrade
 from kajitori.client.connection import Address
 from kajitori.kit.numbers import parse_unsigned
 from kajitori.kit.websocket import is_websocket, offered_protocols
+from kajitori.upstream.features import enabled
 
 _LOG_OPTIONS = (
     "follow",
@@ -121,7 +122,8 @@ class PodStreams:
         only(context, "GET", "POST")
         if not wants_upgrade(context):
             raise BadRequest("Upgrade request required")
-        await self._check_may_create(context)
+        if enabled("AuthorizePodWebsocketUpgradeCreatePermission"):
+            await self._check_may_create(context)
         if context.attributes.subresource == "exec" and (simulated := self._stand_in(pod)):
             container = container_of(pod, context.query.get("container"))
             asked = [name for name in _STREAMS if context.query.flag(name)]

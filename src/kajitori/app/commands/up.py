@@ -10,7 +10,7 @@ from kajitori.apiserver.authn.pki import NewKey, new_person_key
 from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.preflight import check_servers, check_settings, check_start, stored_record
 from kajitori.app.commands.start import start
-from kajitori.app.settings.features import checked_version
+from kajitori.app.settings.features import checked_version, features_of
 from kajitori.app.settings.secure_defaults import making_room, secured, still_readable
 from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError, UpOptions
@@ -29,6 +29,7 @@ from kajitori.etcd.member import member_address, member_name, peer_url, permit_b
 from kajitori.host.linux_features import require_linux
 from kajitori.host.service_unit import Service
 from kajitori.sandbox.registry import registered
+from kajitori.upstream.features import use
 
 
 def up(options: UpOptions, *, in_place: bool = False) -> None:
@@ -67,6 +68,7 @@ def _up_from(layout: Layout, source: str, options: UpOptions) -> None:
     _require_system(record)
     record = _as_one_of_several(layout, record, options)
     _check(layout, record)
+    use(features_of((), record))
     copy = read_copy(source, record)
     reject_existing(layout)  # reading may have taken minutes
     record = _prepare(layout, None, record, new_person_key, secure_defaults=options.secure_defaults)

@@ -4,13 +4,12 @@ import logging
 from collections.abc import Sequence
 
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.features import GATES, VERSION
 from kajitori.configuration.feature_gates import read_features, usable_features
 from kajitori.configuration.section import BadConfiguration
 from kajitori.datadir.flags import Flags
 from kajitori.datadir.record import ClusterRecord
 from kajitori.upstream.features import Features
-
-GATES, VERSION = "feature-gates", "kubernetes-version"
 
 log = logging.getLogger("kajitori.app")
 

@@ -9,6 +9,7 @@ SQLite store, so that an API server that is started again with the same etcd fin
 
 import hashlib
 import http.server
+import json
 import os
 import sys
 import tempfile
@@ -17,7 +18,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kajitori.app.test_cluster.server_flags import RUNTIME_CONFIG, checked, flags_of
+from kajitori.app.test_cluster.server_flags import OF_WHOLE_CLUSTERS, RUNTIME_CONFIG, checked, flags_of
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.cli.options.apiserver import APISERVER
 from kajitori.kit.files import replace_file
@@ -25,6 +26,7 @@ from kajitori.kit.system.files import program_launcher, program_name, python_lau
 
 PROGRAMS = {"etcd": "etcd_main", "kube-apiserver": "apiserver_main"}
 """The function of this module that each program calls."""
+_FLAGS_FILE = "kube-apiserver-flags.json"
 _DATA_DIR_PATH = "/kajitori/data-dir"
 _ADDRESSES = ("advertise-address", "bind-address")
 _LOOPBACK = ("", "127.0.0.1", "localhost")
@@ -34,15 +36,20 @@ _OF_ETCD = ("advertise-client-urls", "data-dir", "listen-client-urls", "listen-p
 """The flags that envtest gives to etcd."""
 
 
-def write_programs() -> Path:
-    """Write the directory for KUBEBUILDER_ASSETS, with a kubectl, and return it."""
+def write_programs(flags: Sequence[str] = ()) -> Path:
+    """Write the directory for KUBEBUILDER_ASSETS, with a kubectl, and return it. Its API server gets `flags` before its
+    own. Raises CommandError."""
     from kajitori.host.kubectl import kubectl_path
     from kajitori.images.cache import cache_folder
 
     # Each installation has its own, so that a removed one does not leave programs behind that cannot start.
-    folder = cache_folder().parent / "envtest" / hashlib.sha256(sys.prefix.encode()).hexdigest()[:8]
+    checked(flags_of(flags))
+    folder = (
+        cache_folder().parent / "envtest" / hashlib.sha256("\n".join((sys.prefix, *flags)).encode()).hexdigest()[:8]
+    )
     folder = folder.absolute()
     folder.mkdir(parents=True, exist_ok=True)
+    replace_file(folder / _FLAGS_FILE, json.dumps(flags).encode())
     programs = {name: python_launcher(__name__, function) for name, function in PROGRAMS.items()}
     for name, content in (programs | {"kubectl": program_launcher(kubectl_path())}).items():
         path = folder / program_name(name)
@@ -123,12 +130,13 @@ def etcd_main() -> None:
 
 
 def apiserver_main() -> None:
-    main("kube-apiserver", *sys.argv[1:])
+    file = Path(sys.argv[0]).with_name(_FLAGS_FILE)
+    main("kube-apiserver", *(json.loads(file.read_bytes()) if file.exists() else ()), *sys.argv[1:])
 
 
 def main(program: str, *arguments: str) -> None:
     if "--help" in arguments:  # envtest looks there for flags that come and go with versions
-        names = [*_OWN, RUNTIME_CONFIG, *(option.name for option in APISERVER.options)]
+        names = [*_OWN, RUNTIME_CONFIG, *OF_WHOLE_CLUSTERS, *(option.name for option in APISERVER.options)]
         sys.stdout.writelines(f"  --{name}\n" for name in names)
         return
     try:

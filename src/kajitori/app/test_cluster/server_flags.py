@@ -2,9 +2,10 @@
 
 from collections.abc import Mapping, Sequence
 
-from kajitori.app.settings.features import GATES, VERSION, features_of
+from kajitori.app.settings.features import features_of
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.apiserver import APISERVER
+from kajitori.cli.options.features import GATES, VERSION
 
 RUNTIME_CONFIG = "runtime-config"
 """Only servers for tests take this flag: the controllers of other clusters depend on the default API versions."""
@@ -47,11 +48,6 @@ def checked(flags: Mapping[str, Sequence[str]]) -> tuple[tuple[str, ...], list[s
     passed_on = [f"--{name}={value}" for name in further for value in flags.get(name, ())]
     features_of(passed_on)
     return (*APISERVER.parse(given), *passed_on), sorted(flags.keys() - known - set(further))
-
-
-def feature_flags(version: str | None, gates: Sequence[str]) -> list[str]:
-    """The options of a test cluster as flags of its API server."""
-    return [*([] if version is None else [f"--{VERSION}={version}"]), *(f"--{GATES}={text}" for text in gates if text)]
 
 
 def for_test_cluster(arguments: Sequence[str]) -> tuple[str, ...]:

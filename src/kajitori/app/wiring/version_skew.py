@@ -7,10 +7,12 @@ Upstream has the same rules ("Version Skew Policy"). Patch releases do not count
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import orjson
 
+from kajitori.app.settings.features import features_of
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
@@ -22,11 +24,16 @@ from kajitori.datadir.known_servers import CERTIFIED, read_servers
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.version import VERSION, release_of
+from kajitori.kit.version import VERSION, release_of, with_own_version
 
 _QUICK = TransportSettings(connections=1, timeout_s=5.0)
 
 Check = Callable[[Client, str], Awaitable[None]]
+
+
+def version_of(record: ClusterRecord) -> str:
+    """The version that this machine's components report."""
+    return with_own_version(features_of([f"--kubernetes-version={record.kubernetes_version}"]))
 
 
 async def _version_of(client: Client) -> str:
@@ -74,13 +81,13 @@ async def reject_older_server(client: Client, server: str, own: str = VERSION) -
 
 def reject_skew(layout: Layout, record: ClusterRecord) -> None:
     """The same for this machine and all servers that it knows. Raises CommandError."""
-    servers = read_servers(layout.servers)
+    servers, version = read_servers(layout.servers), version_of(record)
     if not record.role.is_server:
-        asyncio.run(_ask_all(layout.identity(record.joined_as), servers, reject_older_server))
+        asyncio.run(_ask_all(layout.identity(record.joined_as), servers, partial(reject_older_server, own=version)))
     elif len(servers) > 1:
         own = {record.machine_ip, *outside_addresses()}
         others = [server for server in servers if host_and_port(server)[0] not in own]
-        asyncio.run(_ask_all(layout.kubeconfig, others, reject_distant_server))
+        asyncio.run(_ask_all(layout.kubeconfig, others, partial(reject_distant_server, own=version)))
 
 
 async def _ask_all(identity: Path, servers: Iterable[str], check: Check) -> None:

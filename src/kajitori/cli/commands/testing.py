@@ -7,8 +7,15 @@ import click
 
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application
+from kajitori.cli.options.features import FEATURE_GATES_HELP, feature_flags
 from kajitori.cli.options.number_or_file import NumberOrFile
 from kajitori.cli.options.shared import from_option
+from kajitori.upstream.release import RELEASE, RELEASES
+
+_version_option = click.option(
+    "--kubernetes-version", metavar="VERSION", help=f"One of {', '.join(RELEASES)} (preview). [default: {RELEASE}]"
+)
+_gates_option = click.option("--feature-gates", multiple=True, metavar="NAME=BOOL,...", help=FEATURE_GATES_HELP)
 
 
 @click.command(
@@ -17,6 +24,7 @@ from kajitori.cli.options.shared import from_option
     examples=(
         "kajitori test -- pytest tests/",
         "kajitori test --nodes 3 -- kubectl get nodes",
+        "kajitori test --kubernetes-version 1.34 -- helm install web ./chart",
         "kajitori test --from prod -- kubectl drain worker-1 --ignore-daemonsets",
     ),
 )
@@ -27,6 +35,8 @@ from kajitori.cli.options.shared import from_option
     help="Number of simulated nodes, or a YAML file with node groups. [default: 1, with --from 0]",
 )
 @from_option
+@_version_option
+@_gates_option
 @click.option(
     "--apiserver-arg",
     multiple=True,
@@ -52,6 +62,8 @@ def test(
     application: Application,
     nodes: int | Path | None,
     source: str | None,
+    kubernetes_version: str | None,
+    feature_gates: tuple[str, ...],
     apiserver_arg: tuple[str, ...],
     etcd: int | None,
     containers: bool,
@@ -71,16 +83,19 @@ def test(
         raise click.UsageError("--etcd cannot be combined with --containers or --from")
     if nodes is None:
         nodes = 1 if source is None else 0
+    apiserver_arg = (*feature_flags(kubernetes_version, feature_gates), *apiserver_arg)
     if containers:
         sys.exit(application.test_with_containers(command, nodes, apiserver_arg, image))
     sys.exit(application.test(command, nodes, apiserver_arg, source, etcd or 0))
 
 
 @click.command(cls=Command, examples=("KUBEBUILDER_ASSETS=$(kajitori envtest) go test ./...",))
+@_version_option
+@_gates_option
 @click.pass_obj
-def envtest(application: Application) -> None:
+def envtest(application: Application, kubernetes_version: str | None, feature_gates: tuple[str, ...]) -> None:
     """Print a KUBEBUILDER_ASSETS directory for envtest.
 
     The directory has replacements for the programs that controller-runtime's envtest starts.
     """
-    click.echo(application.envtest())
+    click.echo(application.envtest(feature_flags(kubernetes_version, feature_gates)))

@@ -4,6 +4,7 @@
 """
 
 from kajitori.cli.options.component import UNNEEDED, component_options
+from kajitori.cli.options.features import FEATURE_GATES_HELP
 from kajitori.cli.options.option import Option
 from kajitori.cli.options.table import OptionTable
 
@@ -105,7 +106,7 @@ _CLUSTER = (
         metavar="DURATION",
         default="8760h",
     ),
-    Option("feature-gates", "GenericWorkload, GangScheduling and HPAConfigurableTolerance.", "list", "NAME=BOOL,..."),
+    Option("feature-gates", FEATURE_GATES_HELP, "list", "NAME=BOOL,..."),
 )
 
 CONCURRENT = {

@@ -1,6 +1,7 @@
 """The flags of kube-scheduler, for `kajitori scheduler`. `app/settings/scheduler.py` reads them."""
 
 from kajitori.cli.options.component import UNNEEDED, component_options
+from kajitori.cli.options.features import FEATURE_GATES_HELP
 from kajitori.cli.options.option import Option
 from kajitori.cli.options.table import OptionTable
 
@@ -22,7 +23,8 @@ SCHEDULER = OptionTable(
     (
         Option("write-config-to", "Write the configuration with all its defaults to this file, and exit.", "file"),
         Option("decision-log", "Write every scheduling decision to this file, as JSON lines.", "file"),
-        Option("feature-gates", "GenericWorkload and GangScheduling.", "list", "NAME=BOOL,..."),
+        Option("feature-gates", FEATURE_GATES_HELP, "list", "NAME=BOOL,..."),
+        Option("kubernetes-version", "Kubernetes version of the cluster, for the APIs of gates.", metavar="VERSION"),
         Option("v", "Log verbosity; 10 logs each plugin's score for each node.", "number", default="0"),
         *component_options(10259, "kube-scheduler"),
         *(Option(name, "", hidden=True) for name in WITHOUT_EFFECT),

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from kajitori.api.errors import BadRequest, Conflict, StatusError
 from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, ObjectKey, labels_of, name_of, namespace_of, set_condition
+from kajitori.api.meta import Object, ObjectKey, condition_is, labels_of, name_of, namespace_of, set_condition
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
@@ -21,6 +21,8 @@ from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
 from kajitori.upstream.features import enabled
 
+SCALED_TO_ZERO = "ScaledToZero"
+"""Distinguishes a target that the autoscaler has stopped from one that a user has stopped."""
 RESIZE_TRIES = 5
 """Attempts to resize; another client may write the target at the same moment."""
 
@@ -105,7 +107,7 @@ class HorizontalPodAutoscalerController(Controller):
         """The wanted size, and the reason for the change."""
         spec, current = round_.autoscaler["spec"], round_.status["currentReplicas"]
         least, most = spec.get("minReplicas", 1), spec["maxReplicas"]
-        if current == 0:
+        if current == 0 and not (enabled("HPAScaleToZero") and condition_is(round_.autoscaler, SCALED_TO_ZERO)):
             message = "scaling is disabled since the replica count of the target is zero"
             round_.condition("ScalingActive", False, "ScalingDisabled", message)
             return 0, ""
@@ -204,6 +206,9 @@ class HorizontalPodAutoscalerController(Controller):
                 raise _SyncAborted("FailedRescale", f"New size: {wanted}; reason: {why}; error: {error}") from None
         message = f"the HPA controller was able to update the target scale to {wanted}"
         round_.condition("AbleToScale", True, "SucceededRescale", message)
+        if enabled("HPAScaleToZero"):
+            reason, verb = (SCALED_TO_ZERO, "scaled") if wanted == 0 else ("NotScaledToZero", "did not scale")
+            round_.condition(SCALED_TO_ZERO, wanted == 0, reason, f"the HPA controller {verb} the workload to zero")
         round_.status["lastScaleTime"] = timestamp(round_.now_s)
         round_.change = wanted - round_.status["currentReplicas"]
         self.events.event(round_.autoscaler, "Normal", "SuccessfulRescale", f"New size: {wanted}; reason: {why}")
@@ -234,9 +239,14 @@ class _Round:
             "desiredReplicas": old.get("desiredReplicas", 0),
             "conditions": [dict(c) for c in old.get("conditions") or ()],
         }
+        self.status |= self._observed()
+
+    def _observed(self) -> Object:
+        generation = self.autoscaler["metadata"].get("generation")
+        return {"observedGeneration": generation} if generation and enabled("HPAGeneration") else {}
 
     def condition(self, kind: str, holds: bool, reason: str, message: str) -> None:
-        new = {"type": kind, "status": str(holds), "reason": reason, "message": message}
+        new = {"type": kind, "status": str(holds), "reason": reason, "message": message} | self._observed()
         set_condition(self.status["conditions"], new, timestamp(self.now_s))
 
     def rejection(self, reason: str, message: str) -> _SyncAborted:

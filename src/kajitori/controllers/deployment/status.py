@@ -11,6 +11,7 @@ from kajitori.api.meta import Object, condition_of, name_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.deployment.scaling import available_of, max_unavailable, total_replicas
 from kajitori.controllers.replicas import replicas_of
+from kajitori.upstream.features import enabled
 
 # The largest int32 as `progressDeadlineSeconds` means that there is no deadline.
 _NO_DEADLINE_S = 2**31 - 1
@@ -56,7 +57,7 @@ def counters(deployment: Object, rollout: Rollout) -> Object:
     status: Object = {key: count for key, count in counts.items() if count}
     # A ReplicaSet that its controller has seen may lack the count if an older release counted it; then no sum is known.
     seen = [rs["status"] for rs in every if (rs.get("status") or {}).get("observedGeneration")]
-    if all("terminatingReplicas" in of_one for of_one in seen):
+    if enabled("DeploymentReplicaSetTerminatingReplicas") and all("terminatingReplicas" in each for each in seen):
         status["terminatingReplicas"] = _sum(every, "terminatingReplicas")
     status["observedGeneration"] = deployment["metadata"].get("generation", 0)
     collisions = (deployment.get("status") or {}).get("collisionCount")

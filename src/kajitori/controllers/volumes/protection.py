@@ -6,17 +6,31 @@ from collections.abc import Iterable
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.storage import VOLUME_ATTRIBUTES_CLASS
-from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of, set_condition
 from kajitori.api.objects import pod_claims
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
+from kajitori.api.times import timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own
+from kajitori.upstream.features import enabled
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"
 ATTRIBUTES_FINALIZER = "kubernetes.io/vac-protection"
 BY_CLAIM, BY_ATTRIBUTES = "claims of pod", "classes of attributes"
+_USED = {
+    "type": "Unused",
+    "status": "False",
+    "reason": "PodUsingPVC",
+    "message": "A pod is currently referencing this PVC",
+}
+_UNUSED = {
+    "type": "Unused",
+    "status": "True",
+    "reason": "NoPodsUsingPVC",
+    "message": "No pods are currently referencing this PVC",
+}
 
 
 def claims_of(pod: Object) -> list[ObjectKey]:
@@ -69,10 +83,25 @@ class ClaimProtection(Protection):
             mapped(POD, claims_of, changed=lambda new, old: is_terminal(new) != is_terminal(old), only=WITH_CLAIMS),
         )
 
+    async def reconcile(self, key: ObjectKey) -> float | None:
+        claim = self.context.get(self.resource, key) if enabled("PersistentVolumeClaimUnusedSinceTime") else None
+        if claim is not None and not is_deleting(claim) and self.finalizer in claim["metadata"].get("finalizers", ()):
+            await self._report_use(claim)
+        return await super().reconcile(key)
+
     def in_use(self, obj: Object) -> bool:
         """Whether a pod on a node uses the claim. Other pods do not count: their kubelet will reject the claim."""
-        users = self.pods.by_index(BY_CLAIM, f"{namespace_of(obj)}/{name_of(obj)}")
-        return any(node_name(pod) and not is_terminal(pod) for pod in users)
+        return any(map(node_name, self._users(obj)))
+
+    def _users(self, claim: Object) -> list[Object]:
+        users = self.pods.by_index(BY_CLAIM, f"{namespace_of(claim)}/{name_of(claim)}")
+        return [pod for pod in users if not is_terminal(pod)]
+
+    async def _report_use(self, claim: Object) -> None:
+        status = claim.get("status") or {}
+        conditions = [dict(each) for each in status.get("conditions") or ()]
+        if set_condition(conditions, _USED if self._users(claim) else _UNUSED, timestamp(self.clock.now())):
+            await self.writes.update_status(self.resource, claim, status | {"conditions": conditions})
 
 
 class VolumeProtection(Protection):

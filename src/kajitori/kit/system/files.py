@@ -77,14 +77,15 @@ else:
         return name
 
     def python_launcher(module: str, function: str) -> bytes:
-        """The content of a program that calls a function with this interpreter."""
-        return _script(sys.executable, "-P", "-c", f"from {module} import {function}; {function}()")
+        """The content of a program that calls a function with this interpreter. `sys.argv[0]` is its path."""
+        code = f"import sys; del sys.argv[0]; from {module} import {function}; {function}()"
+        return _script(sys.executable, "-P", "-c", code, arguments='"$0" "$@"')
 
     def program_launcher(program: Path) -> bytes:
         """The content of a program that does the same as another one."""
         return _script(str(program))
 
-    def _script(*command: str) -> bytes:
+    def _script(*command: str, arguments: str = '"$@"') -> bytes:
         import shlex
 
-        return f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n'.encode()
+        return f"#!/bin/sh\nexec {shlex.join(command)} {arguments}\n".encode()

@@ -4,15 +4,17 @@ from collections.abc import Mapping, Sequence
 
 from kajitori.api.meta import Object, set_condition
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
-from kajitori.api.objects.node_fit import DECLARED_FEATURES
+from kajitori.api.objects.node_fit import declared_features
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.api.validation.resources import is_extended
 from kajitori.api.values.quantity import compare, from_value, milli, sub, value
+from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.cgroups.limits import HUGE_PAGES, huge_page_resource
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.eviction import Pressure
 from kajitori.kubelet.node.machine import Machine
 from kajitori.kubelet.runtime.interface import HandlerFeatures, ImageRecord, RuntimeHealth, RuntimeVersion
+from kajitori.upstream.features import enabled
 
 EVICTION_MARKS = {"memory.available": "100Mi"}
 _EVICTED_FOR = {"memory.available": "memory", "nodefs.available": "ephemeral-storage"}
@@ -170,8 +172,9 @@ def node_status(
             "operatingSystem": "linux",
             "architecture": machine.architecture,
             **({"swap": {"capacity": machine.swap_bytes}} if machine.swap_bytes else {}),
+            **({"runningInUserNamespace": in_user_namespace()} if enabled("KubeletInUserNamespace") else {}),
         },
-        "declaredFeatures": list(DECLARED_FEATURES),
+        **declared_features(),
         "images": [
             {"names": [*image.digests, *image.tags], "sizeBytes": image.size_bytes}
             for image in largest

@@ -8,7 +8,7 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
 from kajitori.api.objects.pod_references import kind_referenced
 from kajitori.api.objects.pods import SOURCE
-from kajitori.api.schema.gated_fields import drop_gated_fields
+from kajitori.api.schema.gated_fields import drop_gated_fields, unsupported_fields
 from kajitori.api.yaml_documents import YamlError, load_yaml
 
 FILE_BYTES_MAX = 1024 * 1024
@@ -47,7 +47,7 @@ def completed(pod: Object, place: str, source: str, node: str) -> Object:
     if POD.default is not None:
         POD.default(pod)
     drop_gated_fields(POD, pod)
-    if POD.validate is not None and (errors := POD.validate(pod)):
+    if POD.validate is not None and (errors := unsupported_fields(POD, pod) + POD.validate(pod)):
         raise BadManifest(", ".join(map(str, errors)))
     if what := kind_referenced(pod):
         raise BadManifest(f"static pods may not reference {what}")

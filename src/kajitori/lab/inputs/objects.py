@@ -13,7 +13,7 @@ from kajitori.api.metadata import validate_annotations, validate_labels
 from kajitori.api.registry import BUILTIN, Registry
 from kajitori.api.resource import Resource
 from kajitori.api.schema import conform
-from kajitori.api.schema.gated_fields import drop_gated_fields
+from kajitori.api.schema.gated_fields import drop_gated_fields, unsupported_fields
 from kajitori.api.validation.names import label_errors, name_errors
 from kajitori.api.yaml_documents import YamlError, load_yaml
 from kajitori.configuration.lines import line_of, read_text, read_yaml
@@ -88,6 +88,7 @@ def checked(resource: Resource, obj: Object, error: Complain) -> Object:
         raise error("metadata.namespace", why_not)
     errors = validate_labels(metadata.get("labels") or {}, "metadata.labels")
     errors += validate_annotations(metadata.get("annotations") or {}, "metadata.annotations")
+    errors += unsupported_fields(resource, obj)
     for each in errors or (resource.validate(obj) if resource.validate else ()):
         raise error(each.field, each.message)
     return obj

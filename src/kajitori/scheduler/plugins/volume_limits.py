@@ -1,6 +1,7 @@
 """Restrictions that volumes bring: only one pod, a limit for each node, only nodes of one zone."""
 
 from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
 
 import numpy as np
 
@@ -82,11 +83,16 @@ class NodeVolumeLimits(Filter):
     wakes_on = Change.NODE | Change.POD_LEFT | Change.STORAGE
     yields_to_preemption = True
 
+    def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
+        return first_reasons(refused, list(_with_drivers(_handles([pod], cluster), cluster)), self.refusal)
+
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
-        if not cluster.csi_nodes or not pod.spec.get("volumes"):
+        if not (cluster.csi_nodes or cluster.csi_drivers) or not pod.spec.get("volumes"):
             return None
         wanted = _handles([pod], cluster)
         mask: Mask | None = None
+        for _, installed in _with_drivers(wanted, cluster):
+            mask = installed if mask is None else mask & installed
         attached = _attached(cluster) if wanted else {}
         for csi_node in cluster.csi_nodes.values() if wanted else ():
             row = cluster.nodes.row(name_of(csi_node))
@@ -100,6 +106,17 @@ class NodeVolumeLimits(Filter):
                 mask = np.ones(cluster.nodes.rows, bool) if mask is None else mask
                 mask[row] = False
         return mask
+
+
+def _with_drivers(drivers: Iterable[str], cluster: Cluster) -> Iterator[tuple[str, Mask]]:
+    """For each driver with `preventPodSchedulingIfMissing`, the nodes that have it, and the reason for the others."""
+    for name in drivers:
+        if (cluster.csi_drivers.get(ObjectKey("", name)) or {}).get("spec", {}).get("preventPodSchedulingIfMissing"):
+            installed = np.zeros(cluster.nodes.rows, bool)
+            for csi_node in cluster.csi_nodes.values():
+                if (row := cluster.nodes.row(name_of(csi_node))) is not None:
+                    installed[row] = any(each["name"] == name for each in csi_node["spec"].get("drivers") or ())
+            yield f"{name} CSI driver is not installed on the node", installed
 
 
 def _limits(csi_node: Object) -> dict[str, int]:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from kajitori.api.errors import Conflict, NotFound
 from kajitori.api.kinds import core
-from kajitori.api.kinds.pod_groups import POD_GROUP, SCHEDULED
+from kajitori.api.kinds.pod_groups import POD_GROUP, scheduled_condition
 from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition
 from kajitori.api.times import timestamp
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
@@ -71,10 +71,11 @@ class Reporter:
 
     async def group_attempted(self, group: Object, reason: str, message: str) -> None:
         """Set a PodGroup's condition. Once true, it stays so. `group` may be older than the server's version."""
-        wanted = {"type": SCHEDULED, "status": "False" if message else "True", "reason": reason, "message": message}
+        kind = scheduled_condition(group)
+        wanted = {"type": kind, "status": "False" if message else "True", "reason": reason, "message": message}
         for is_last in (False, False, True):
             conditions = [dict(each) for each in (group.get("status") or {}).get("conditions") or ()]
-            if condition_is(group, SCHEDULED) or not set_condition(conditions, wanted, timestamp(self._clock.now())):
+            if condition_is(group, kind) or not set_condition(conditions, wanted, timestamp(self._clock.now())):
                 return
             try:
                 await self._client.update(

@@ -19,7 +19,8 @@ from kajitori.app.commands.joining.cluster_contact import (
     trusted_ca,
 )
 from kajitori.app.commands.preflight import check_start
-from kajitori.app.wiring.version_skew import reject_older_server
+from kajitori.app.settings.features import checked_version
+from kajitori.app.wiring.version_skew import reject_older_server, version_of
 from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
@@ -47,9 +48,9 @@ async def introduce(
     client = bootstrap_client(options.server, ca, options.token, clock)
     try:
         facts = await read_facts(client, options.server)
-        await reject_older_server(client, options.server)
         address = own_address(options.server, facts.family)
         record = joined_record(before or ClusterRecord(), facts, name, address, options)
+        await reject_older_server(client, options.server, version_of(record))
         record = replace(record, second_machine_ip=second_address(record))
         await asyncio.to_thread(check_start, layout, record)
         await reject_clashing_networks(record)
@@ -82,6 +83,7 @@ def joined_record(
     before: ClusterRecord, facts: ClusterFacts, name: str, address: str, options: JoinOptions
 ) -> ClusterRecord:
     """The record of a joined machine: its own settings, and the cluster's ranges."""
+    version = checked_version(options.given.get("kubernetes_version", facts.kubernetes_version))
     return replace(
         before,
         joined_as=name,
@@ -93,7 +95,7 @@ def joined_record(
         cluster_domain=facts.cluster_domain,
         controllers=(f"--cluster-cidr={facts.pod_cidr}",),
         apiserver=(f"--service-cluster-ip-range={facts.service_cidr}",),
-        **options.given,
+        **{**options.given, "kubernetes_version": version},
     )
 
 

@@ -23,6 +23,7 @@ from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import TransportSettings
 from kajitori.datadir.addresses import address_of
 from kajitori.datadir.network_options import checked_domain
+from kajitori.datadir.record import FIRST_RELEASE
 from kajitori.host.clock_skew import server_time_s
 from kajitori.kit.clock import Clock
 from kajitori.network.family import IPFamily, family_of
@@ -46,6 +47,7 @@ class ClusterFacts:
     node_network: str
     """The range of the first machine's nodes."""
     cluster_domain: str = CLUSTER_DOMAIN
+    kubernetes_version: str = FIRST_RELEASE
 
     @property
     def family(self) -> IPFamily:
@@ -130,7 +132,8 @@ async def read_facts(client: Client, server: str) -> ClusterFacts:
     try:
         data = (await client.get(CONFIG_MAP, FACTS, "kube-system"))["data"]
         domain = checked_domain(data.get("clusterDomain", CLUSTER_DOMAIN))
-        return ClusterFacts(int(data["port"]), data["podCIDR"], data["serviceCIDR"], data["nodeNetwork"], domain)
+        ranges = data["podCIDR"], data["serviceCIDR"], data["nodeNetwork"]
+        return ClusterFacts(int(data["port"]), *ranges, domain, data.get("kubernetesVersion", FIRST_RELEASE))
     except Unauthorized as error:
         raise CommandError(f"the token has expired or was deleted: {_NEW_LINE}") from error
     except Forbidden as error:

@@ -28,7 +28,7 @@ from kajitori.cli.interface import CommandError
 from kajitori.cli.options.cluster import Scope, in_scope
 from kajitori.client.interface import Client
 from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ETCD, ClusterRecord
+from kajitori.datadir.record import ETCD, FIRST_RELEASE, ClusterRecord
 from kajitori.etcd.member import CLIENT_PORT, known_members, member_address
 from kajitori.kit.addresses import with_port
 
@@ -65,7 +65,10 @@ def collect(layout: Layout, record: ClusterRecord) -> ServerKeys:
     fields = dataclasses.asdict(record)
     members = (with_port(member_address(record), CLIENT_PORT), *known_members(layout)[1:])
     files = {name: (layout.root / name).read_bytes() for name in names}
-    return ServerKeys(files, {name: fields[name] for name in _SHARED}, members)
+    settings = {name: fields[name] for name in _SHARED}
+    if record.kubernetes_version == FIRST_RELEASE:  # a server of an earlier release would reject the option
+        del settings["kubernetes_version"]
+    return ServerKeys(files, settings, members)
 
 
 @dataclass(frozen=True, slots=True)
