@@ -233,3 +233,13 @@ def test_volume_being_detached_counts_against_the_limit(world, pod):
     world.cluster.volume_attachments[ObjectKey("", "csi-1")] = attachment
     assert world.decide(_using(pod, "new")).message == "0/1 nodes are available: 1 node(s) exceed max volume count."
     assert world.decide(_using(pod, "old")).node == "a"
+
+
+def test_a_driver_can_keep_pods_off_the_nodes_that_lack_it(world, pod):
+    world.node("a")
+    volume = pod(volumes=[{"name": "v", "awsElasticBlockStore": {"volumeID": "vol-1"}}])
+    world.cluster.csi_drivers[ObjectKey("", "ebs.csi.aws.com")] = {"spec": {"preventPodSchedulingIfMissing": True}}
+    message = "0/1 nodes are available: 1 ebs.csi.aws.com CSI driver is not installed on the node."
+    assert world.decide(volume).message == message
+    _limited(world, "ebs.csi.aws.com", 1)
+    assert world.decide(volume).node == "a"

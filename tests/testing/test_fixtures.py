@@ -183,3 +183,25 @@ def test_no_client_reaches_another_cluster_in_any_scope(pytester: pytest.Pyteste
         monkeypatch.setenv("KUBERNETES_SERVICE_PORT", other.client.access.server.rpartition(":")[2])
         monkeypatch.setenv("HELM_KUBEAPISERVER", other.client.access.server)
         pytester.runpytest_subprocess("-p", "kajitori.testing.fixtures").assert_outcomes(passed=5)
+
+
+def test_a_test_can_be_parametrized_over_versions(pytester: pytest.Pytester):
+    pytester.makeconftest('pytest_plugins = ["kajitori.testing.fixtures"]')
+    pytester.makepyfile("""
+        import pytest
+
+        def minor(cluster):
+            return cluster.client.request("GET", "/version")["minor"]
+
+        @pytest.mark.parametrize("kubernetes_version", ["1.34", "1.37"])
+        def test_each(cluster, kubernetes_version):
+            assert f"1.{minor(cluster)}" == kubernetes_version
+
+        @pytest.mark.cluster(kubernetes_version="1.36", feature_gates="GenericWorkload=true")
+        def test_marked(cluster):
+            assert cluster.client.request("GET", "/apis/scheduling.k8s.io/v1alpha2/podgroups")["items"] == []
+
+        def test_option(cluster):
+            assert minor(cluster) == "35"
+    """)
+    pytester.runpytest_subprocess("--cluster-version=1.35").assert_outcomes(passed=4)

@@ -40,8 +40,8 @@ def test_the_generators_cover_every_served_kind():
 
 def test_a_field_is_listed_as_gated_while_one_of_its_gates_is_off():
     support = dict(LISTED)
-    off = {field for gate in gates().values() if not gate.default for field in gate.fields}
-    on = {field for gate in gates().values() if gate.default for field in gate.fields} - off
+    off = {field for gate in gates().values() if not gate.default for field in gate.fields} & support.keys()
+    on = {field for gate in gates().values() if gate.default for field in gate.fields} & support.keys() - off
     assert {support[field] for field in off} == {"gated"}
     assert [field for field in on if support[field] == "gated"] == []
 

@@ -139,3 +139,19 @@ def test_the_metrics_api_can_be_turned_off(flags, count):
     names = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
     assert "pods" in names
     assert sum(name.endswith(".metrics.k8s.io") for name in names) == count
+
+
+def test_the_programs_of_a_version_serve_it_with_the_gates_of_their_flags(assets, tmp_path):
+    environment = os.environ | {"XDG_CACHE_HOME": str(tmp_path)}
+    folder = subprocess.check_output([KAJITORI, "envtest", "--kubernetes-version=1.34"], env=environment, text=True)
+    assert Path(folder.strip()) != assets
+    (tmp_path / "tokens").write_text("secret,admin,1,system:masters\n")
+    flags = [f"--secure-port={(port := free_port())}", f"--token-auth-file={tmp_path / 'tokens'}"]
+    flags += [f"--cert-dir={tmp_path}", "--feature-gates=MutatingAdmissionPolicy=true"]
+    with subprocess.Popen([Path(folder.strip(), "kube-apiserver"), *flags]) as server:
+        try:
+            assert json.loads(respond(f"https://127.0.0.1:{port}/version", token="secret"))["minor"] == "34"
+            policies = "apis/admissionregistration.k8s.io/v1beta1/mutatingadmissionpolicies"
+            assert json.loads(respond(f"https://127.0.0.1:{port}/{policies}", token="secret"))["items"] == []
+        finally:
+            server.terminate()

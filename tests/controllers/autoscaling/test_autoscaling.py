@@ -8,6 +8,7 @@ from kajitori.api.errors import Conflict
 from kajitori.api.kinds.apps import DEPLOYMENT
 from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.times import timestamp
+from kajitori.configuration.feature_gates import read_features
 from kajitori.controllers.autoscaling.behavior import HIGHER, TOO_FAST_UP, TOO_MANY, ScalingHistory, limit
 from kajitori.controllers.autoscaling.replicas import (
     NoMetrics,
@@ -19,6 +20,7 @@ from kajitori.controllers.autoscaling.replicas import (
     by_value,
     by_value_per_pod,
 )
+from kajitori.upstream.features import using
 from tests.support.controllers.autoscaled import (
     NOW_S,
     Adapters,
@@ -353,3 +355,22 @@ def test_target_is_scaled_despite_concurrent_writes(loops: Any) -> None:
         assert size(loops) == 4
 
     run(loops, scenario)
+
+
+def test_a_target_scales_to_zero_and_back_unless_a_user_has_stopped_it(loops: Any) -> None:
+    adapters, path = Adapters(loops), f"{EXTERNAL}/namespaces/default/queue"
+    metric = {"type": "External", "external": {"metric": {"name": "queue"}, "target": {"type": "Value", "value": "10"}}}
+
+    async def size_with(length: str) -> int:
+        adapters.responses = {path: {"items": [{"value": length}]}}
+        await loops.settle(20 if int(length) else 400)
+        return size(loops)
+
+    async def scenario() -> None:
+        start(loops, 2, make_autoscaler(metrics=[metric], minReplicas=0))
+        assert [await size_with("0"), await size_with("10")] == [0, 1]
+        await loops.api.patch(DEPLOYMENT, "web", {"spec": {"replicas": 0}}, "default")
+        assert await size_with("10") == 0
+
+    with using(read_features("1.37")):
+        run(loops, scenario)

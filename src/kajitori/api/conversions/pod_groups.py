@@ -17,7 +17,7 @@ def group_from_beta(group: Object) -> Object:
 
 
 def group_to_beta(group: Object) -> Object:
-    spec = _without(group["spec"], "podGroupTemplateRef") | {_MODE: {"single": {}}}
+    spec: Object = _without(group["spec"], "podGroupTemplateRef") | {_MODE: {"single": {}}}
     if workload := (group["spec"].get("podGroupTemplateRef") or {}).get("workload"):
         name, template = workload["workloadName"], workload["podGroupTemplateName"]
         spec["workloadRef"] = {"workloadName": name, "templateName": template}

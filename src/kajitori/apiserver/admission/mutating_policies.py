@@ -12,6 +12,7 @@ from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
 from kajitori.apiserver.admission.versions import converted, kind_of_document
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.apiserver.requests.reinvocation import ReinvocationContext, state_of
+from kajitori.upstream.features import enabled
 
 if TYPE_CHECKING:
     from kajitori.apiserver.admission.mutations import MutationRules
@@ -34,7 +35,7 @@ class MutatingPolicies(Configured):
 
     @property
     def idle(self) -> bool:
-        return not self._source.bound
+        return not self._source.bound or not enabled("MutatingAdmissionPolicy")
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return (POLICIES, BINDINGS) if self.idle else None
@@ -42,7 +43,7 @@ class MutatingPolicies(Configured):
     async def mutate(self, request: AdmissionRequest) -> None:
         """Runs one round. The original object decides which policies match; each policy then sees the changes of
         earlier ones. A deletion has no object to change."""
-        if not self._source.bound or request.operation is Operation.DELETE or is_outside(request):
+        if self.idle or request.operation is Operation.DELETE or is_outside(request):
             return
         if request.rounds is None:
             request.rounds = ReinvocationContext()

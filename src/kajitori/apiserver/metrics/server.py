@@ -12,6 +12,15 @@ from kajitori.apiserver.watch_cache.kind_cache import HISTORY_EVENTS, KindCache,
 from kajitori.kit import process_metrics
 from kajitori.kit.exposition import Distribution, Family, Labels
 from kajitori.kit.version import build_info
+from kajitori.upstream.features import active, enabled
+from kajitori.upstream.gates import gates
+
+
+def _gates() -> list[tuple[dict[str, str], int]]:
+    return [
+        ({"name": name, "stage": "" if gate.stage == "GA" else gate.stage.upper()}, int(enabled(name)))
+        for name, gate in gates(active().minor).items()
+    ]
 
 
 def measure(
@@ -49,6 +58,7 @@ def measure(
         lambda: [({}, 0)],
     )
     metrics.register(build_info(version["gitVersion"]))
+    metrics.register(Family("kubernetes_feature_enabled", "gauge", "Whether a feature gate is on.", _gates))
     spoken = {
         "binary": version["gitVersion"].lstrip("v").partition("+")[0],
         "component": "kube",

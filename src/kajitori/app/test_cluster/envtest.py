@@ -42,12 +42,10 @@ def write_programs(flags: Sequence[str] = ()) -> Path:
     from kajitori.host.kubectl import kubectl_path
     from kajitori.images.cache import cache_folder
 
-    # Each installation has its own, so that a removed one does not leave programs behind that cannot start.
     checked(flags_of(flags))
-    folder = (
-        cache_folder().parent / "envtest" / hashlib.sha256("\n".join((sys.prefix, *flags)).encode()).hexdigest()[:8]
-    )
-    folder = folder.absolute()
+    # Each installation has its own, so that a removed one does not leave programs behind that cannot start.
+    key = hashlib.sha256("\n".join((sys.prefix, *flags)).encode()).hexdigest()[:8]
+    folder = (cache_folder().parent / "envtest" / key).absolute()
     folder.mkdir(parents=True, exist_ok=True)
     replace_file(folder / _FLAGS_FILE, json.dumps(flags).encode())
     programs = {name: python_launcher(__name__, function) for name, function in PROGRAMS.items()}
