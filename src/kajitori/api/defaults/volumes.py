@@ -34,7 +34,7 @@ def default_volume(volume: Object) -> None:
     if not any(value is not None for key, value in volume.items() if key != "name"):
         volume["emptyDir"] = {}
     _default_source(volume)
-    if (image := volume.get("image")) is not None:
+    if (image := volume.get("image")) is not None and enabled("ImageVolume"):
         fill_zero(image, pullPolicy=default_pull_policy(image.get("reference") or ""))
     _default_downward_items(volume.get("downwardAPI"))
     for source in each(volume.get("projected") or {}, "sources"):

@@ -14,12 +14,15 @@ import orjson
 
 from kajitori.api.field_errors import InOrder
 from kajitori.api.meta import Object
+from kajitori.upstream.features import active, per_features
 from kajitori.upstream.tables import read_table
 
 _ABSENT: dict[str, Any] = {"string": "", "bool": False, "int": 0, "intstr": 0, "quantity": "0"}
 """The values that Go prints for absent fields; for all other types, null."""
 _HOST_FIELDS = ("hostNetwork", "hostPID", "hostIPC", "shareProcessNamespace", "hostUsers")
 """Fields of a pod's spec that the internal type keeps in its security context."""
+_SINCE = {("core.PodSpec", "SchedulingGroup"): 36}
+"""Fields that older versions do not show, with their first minor version."""
 
 
 class _Field(NamedTuple):
@@ -34,9 +37,10 @@ def _structs() -> dict[str, list[str]]:
     return read_table("internal_shapes")
 
 
-@lru_cache(maxsize=256)
+@per_features
 def _fields(struct: str) -> tuple[_Field, ...]:
-    return tuple(_field(line) for line in _structs()[struct])
+    fields = map(_field, _structs()[struct])
+    return tuple(each for each in fields if _SINCE.get((struct, each.shown), 0) <= active().minor)
 
 
 def _field(line: str) -> _Field:

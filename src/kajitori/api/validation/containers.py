@@ -52,6 +52,7 @@ class PodContext:
     block_volumes: frozenset[str] = frozenset()
     claims: frozenset[str] = frozenset()
     grace_period_s: int = 30
+    restart_policy: str = "Always"
     names: set[str] = field(default_factory=set)
 
 
@@ -149,7 +150,7 @@ def _common(path: str, container: Object, context: PodContext) -> Errors:
     yield from one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), _PULL_POLICIES)
     yield from requirements(f"{path}.resources", container.get("resources"), context.claims)
     if "resizePolicy" in container:
-        yield from _resize_policy(path, container)
+        yield from _resize_policy(path, container, context)
     yield from container_security(f"{path}.securityContext", container.get("securityContext"))
 
 
@@ -306,7 +307,7 @@ def _devices(path: str, container: Object, context: PodContext) -> Errors:
             yield invalid(f"{at}.devicePath", device_path, "must not already exist as a path in volumeMounts")
 
 
-def _resize_policy(path: str, container: Object) -> Errors:
+def _resize_policy(path: str, container: Object, context: PodContext) -> Errors:
     seen: set[str] = set()
     for policy, at in each(container, "resizePolicy", path):
         name = policy.get("resourceName") or ""
@@ -319,6 +320,8 @@ def _resize_policy(path: str, container: Object) -> Errors:
             (policy.get("restartPolicy") or "", ("NotRequired", "RestartContainer")),
         ):
             yield from one_of(of_all, value, supported) if value else iter((required(of_all),))
+        if context.restart_policy == "Never" and (restart := policy.get("restartPolicy") or "") != "NotRequired":
+            yield invalid(of_all, restart, "must be 'NotRequired' when pod `restartPolicy` is 'Never'")
 
 
 def _restart_rules(path: str, container: Object) -> Errors:

@@ -22,6 +22,7 @@ from kajitori.api.validation.checks import (
     only_labels_and_annotations,
 )
 from kajitori.api.validation.resources import is_extended
+from kajitori.upstream.features import enabled
 
 _IDENTIFIER_BYTES_MAX = 32
 _REQUESTS_MAX = _CONSTRAINTS_MAX = _CONFIGS_MAX = _SELECTORS_MAX = 32
@@ -207,7 +208,7 @@ def _constraint(path: str, constraint: Object, known: RequestNames) -> Errors:
         if constraint.get(field) is not None:
             yield from _fully_qualified_name(f"{path}.{field}", constraint[field])
             return
-    yield required(path, _ONE_ATTRIBUTE)
+    yield required(path, _ONE_ATTRIBUTE) if enabled("DRAConsumableCapacity") else required(f"{path}.matchAttribute")
 
 
 def _fully_qualified_name(path: str, name: str) -> Errors:

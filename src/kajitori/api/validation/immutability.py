@@ -6,6 +6,7 @@ from kajitori.api.field_errors import FieldError, first_errors, invalid
 from kajitori.api.meta import Object
 from kajitori.api.schema.internal_shapes import as_shown, list_as_shown
 from kajitori.api.validation.checks import IMMUTABLE, Errors
+from kajitori.upstream.features import enabled
 
 
 def without_empty(value: Any) -> Any:
@@ -60,11 +61,12 @@ def validate_csi_node_update(new: Object, old: Object) -> list[FieldError]:
 
 def _csi_node_update(new: Object, old: Object) -> Errors:
     """An existing driver's entry cannot change, except for the number of volumes that fit."""
-    after = [{**driver, "allocatable": None} for driver in new.get("drivers") or ()]
+    mutable = {"allocatable": None} if enabled("MutableCSINodeAllocatableCount") else {}
+    after = [driver | mutable for driver in new.get("drivers") or ()]
     for before in old.get("drivers") or ():
         for driver in after:
             if driver.get("name") == before.get("name"):
-                yield from unchanged("spec.drivers", "storage.CSINodeDriver", driver, {**before, "allocatable": None})
+                yield from unchanged("spec.drivers", "storage.CSINodeDriver", driver, before | mutable)
 
 
 def validate_csi_driver_update(new: Object, old: Object) -> list[FieldError]:

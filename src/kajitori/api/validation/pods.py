@@ -106,6 +106,7 @@ def pod_spec(path: str, spec: Object, pod_name: str = "") -> Errors:
         block_volumes=frozenset(claimed),
         claims=frozenset(claim["name"] for claim in spec.get("resourceClaims") or () if claim.get("name")),
         grace_period_s=spec.get("terminationGracePeriodSeconds") or 0,
+        restart_policy=spec.get("restartPolicy") or "",
     )
     yield from volume_errors
     if "resourceClaims" in spec:

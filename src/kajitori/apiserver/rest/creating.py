@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 
 import orjson
 
-from kajitori.api.errors import AlreadyExists, Invalid, StatusError
+from kajitori.api.errors import AlreadyExists, StatusError
 from kajitori.api.meta import Object
 from kajitori.api.patch import managed_fields
 from kajitori.api.patch.configuration import untyped
@@ -21,12 +21,13 @@ from kajitori.apiserver.rest.admitting import admit_mutating, admit_validating
 from kajitori.apiserver.rest.audit_body import record_audit_body
 from kajitori.apiserver.rest.backend import Backend, put, shown_bytes, stored_bytes
 from kajitori.apiserver.rest.copies import Original
-from kajitori.apiserver.rest.decoding import decode_object, shown_as_sent
+from kajitori.apiserver.rest.decoding import decode_object
 from kajitori.apiserver.rest.identity import check_namespace
 from kajitori.apiserver.rest.options import WriteOptions, write_options
 from kajitori.apiserver.rest.ownership import manager_of
 from kajitori.apiserver.rest.right_to_create import check_right_to_create
-from kajitori.apiserver.store.documents import key_in_store, stored_resource
+from kajitori.apiserver.rest.update_errors import invalid_object
+from kajitori.apiserver.store.documents import key_in_store
 from kajitori.kit.numbers import unsigned
 from kajitori.kit.randomness import new_uid
 from kajitori.storage.interface import ABSENT, Conflict, Record
@@ -196,9 +197,7 @@ def check(resource: Resource, obj: Object, context: RequestContext | None = None
     if resource.validate is not None:
         errors += resource.validate(obj)
     if errors:
-        if context is not None and any(error.value is None for error in errors):
-            errors = shown_as_sent(errors, context)
-        raise Invalid.of(stored_resource(resource).group, resource.kind, obj["metadata"].get("name", ""), errors)
+        raise invalid_object(resource, obj["metadata"].get("name", ""), errors, context)
 
 
 def _taken(resource: Resource, name: str, record: Record | None) -> AlreadyExists:

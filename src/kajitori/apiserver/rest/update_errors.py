@@ -10,12 +10,14 @@ from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.api.validation import v1_34
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import metadata as object_meta
 from kajitori.apiserver.rest.decoding import shown_as_sent
 from kajitori.apiserver.rest.generations import content_of
 from kajitori.apiserver.rest.scopes import shares_spec
 from kajitori.apiserver.store.documents import stored_resource
+from kajitori.upstream.features import active
 
 _BY_BOTH_SHARED_RULES = (
     "metadata.labels",
@@ -38,9 +40,20 @@ def check_update(
         if filled != old:
             errors = _errors(resource, new, filled, subresource)
     if errors:
-        if context is not None and any(error.value is None for error in errors):
-            errors = shown_as_sent(errors, context)
-        raise Invalid.of(stored_resource(resource).group, resource.kind, old["metadata"]["name"], errors)
+        raise invalid_object(resource, old["metadata"]["name"], errors, context)
+
+
+def invalid_object(resource: Resource, name: str, errors: list[FieldError], context: RequestContext | None) -> Invalid:
+    if context is not None and any(error.value is None for error in errors):
+        errors = shown_as_sent(errors, context)
+    if _is_1_34(resource):
+        errors = v1_34.reworded(resource.kind, errors)
+    return Invalid.of(stored_resource(resource).group, resource.kind, name, errors)
+
+
+def _is_1_34(resource: Resource) -> bool:
+    """Whether the kind is built in, and the cluster has that version."""
+    return active().minor == v1_34.MINOR and resource.schema is None
 
 
 def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> list[FieldError]:
@@ -56,6 +69,15 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
         own = [error for error in own if error not in stored]
     if (validate_update := resource.validate_update_of(subresource)) is not None:
         changes = validate_update(new, old)
+    if (
+        (own or changes)
+        and not subresource
+        and _is_1_34(resource)
+        and (order := v1_34.UPDATE_CHECKS.get(resource.kind))
+    ):
+        as_new = resource.validate(new) if v1_34.AS_NEW in order and resource.validate else []
+        checks = {v1_34.OWN: own, v1_34.CHANGES: changes, v1_34.AS_NEW: as_new}
+        return errors + [error for check in order for error in checks[check]]
     return errors + ([*changes, *own] if resource.writes.changes_first else [*own, *changes])
 
 

@@ -18,7 +18,9 @@ class PodGroups(Tracker):
         self._group_of: dict[str, ObjectKey] = {}
 
     def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> Event | None:
-        return Event(Change.OTHER, "PodGroupAdd") if old is None else None
+        if old is None:
+            return Event(Change.OTHER, "PodGroupAdd")
+        return Event(Change.OTHER, "PodGroupUpdate") if new and min_count(new) < min_count(old) else None
 
     def join(self, uid: str, pod: Object) -> None:
         if uid not in self._group_of and (key := pod_group_of(pod)):
