@@ -17,6 +17,8 @@ from kajitori.upstream.gates import all_gates, gates
 from kajitori.upstream.release import PATCHES
 from kajitori.upstream.switchable import SWITCHABLE
 from tests.support.command_line import kajitori
+from tools.generate.gate_table import markdown
+from tools.harness.cluster import ROOT
 
 
 def record(version="1.36", gates=""):
@@ -126,3 +128,7 @@ def test_every_command_rejects_them_before_it_creates_anything(command, option, 
     assert kajitori(command[0], option, *command[1:]) == 1
     assert option.replace("=", " ", 1) in capsys.readouterr().err
     assert not list(tmp_path.iterdir())
+
+
+def test_the_manual_lists_the_switchable_gates():
+    assert markdown() in (ROOT / "docs/kubernetes-versions.md").read_text(), "run ./run reference"

@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from kajitori.api.errors import BadRequest, Invalid
-from kajitori.api.kinds import apps, batch, core, networking, storage
+from kajitori.api.kinds import apps, batch, core, networking, rbac, storage
 from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.kinds.pod_groups import POD_GROUP, WORKLOAD
 from kajitori.api.meta import condition_of
@@ -77,6 +77,12 @@ def test_1_34_lacks_what_came_later():
         assert code == 400 and 'unknown field "spec.schedulingGroup"' in orjson.loads(body)["message"]
         with pytest.raises(Invalid, match="a DNS-1035 label"):
             await client.create(core.SERVICE, named("1st", ports=[{"port": 80}]))
+        with pytest.raises(Invalid, match="must be no more than 63 characters"):
+            await client.create(core.SERVICE, named("a", ports=[{"port": 80}], selector={"a": "x" * 64}))
+        await client.create(rbac.ROLE, {"metadata": {"name": "r"}}, "default")
+        with pytest.raises(Invalid) as raised:
+            await client.patch(rbac.ROLE, "r", {"rules": [{"apiGroups": [""], "resources": ["pods"]}]}, "default")
+        assert [cause["field"] for cause in raised.value.details["causes"]] == ["rules[0].verbs"] * 2
         peers = [{"from": [{"ipBlock": {"cidr": "10.0.0.1/8"}}]}]
         await client.create(networking.NETWORK_POLICY, named("sloppy", ingress=peers))
 

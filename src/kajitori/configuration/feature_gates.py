@@ -73,7 +73,10 @@ def _entry(text: str) -> tuple[str, bool]:
 
 
 def is_switchable(name: str, minor: int) -> bool:
-    return not _problem(name, minor)
+    """Whether a gate can leave its default, if necessary together with those that it depends on."""
+    known = gates(minor)
+    missing = [each for each in known[name].dependencies if each in known and not known[each].default]
+    return not _problem(name, minor) and all(is_switchable(each, minor) for each in missing)
 
 
 def _problem(name: str, minor: int) -> str:

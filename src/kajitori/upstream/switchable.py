@@ -13,6 +13,7 @@ SWITCHABLE = frozenset(
         "DRADeviceBindingConditions",
         "DRADeviceTaintRules",
         "DRADeviceTaints",
+        "DRAExtendedResource",
         "DRAPartitionableDevices",
         "DRAResourceClaimGranularStatusAuthorization",
         "DeploymentReplicaSetTerminatingReplicas",

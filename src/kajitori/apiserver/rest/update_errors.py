@@ -69,15 +69,8 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
         own = [error for error in own if error not in stored]
     if (validate_update := resource.validate_update_of(subresource)) is not None:
         changes = validate_update(new, old)
-    if (
-        (own or changes)
-        and not subresource
-        and _is_1_34(resource)
-        and (order := v1_34.UPDATE_CHECKS.get(resource.kind))
-    ):
-        as_new = resource.validate(new) if v1_34.AS_NEW in order and resource.validate else []
-        checks = {v1_34.OWN: own, v1_34.CHANGES: changes, v1_34.AS_NEW: as_new}
-        return errors + [error for check in order for error in checks[check]]
+    if (own or changes) and not subresource and _is_1_34(resource) and resource.kind in v1_34.UPDATE_CHECKS:
+        return errors + v1_34.update_errors(resource, new, own, changes)
     return errors + ([*changes, *own] if resource.writes.changes_first else [*own, *changes])
 
 

@@ -7,6 +7,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.api.objects.resource_claims import CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM_ANNOTATION
 from kajitori.api.values.quantity import value
+from kajitori.upstream.features import enabled
 
 
 class ExtendedClaim(NamedTuple):
@@ -19,7 +20,7 @@ class ExtendedClaim(NamedTuple):
 def classes_by_resource(classes: Iterable[Object]) -> dict[str, str]:
     """If several classes name one resource, the newest wins, then the first by name."""
     found = {}
-    by_name = sorted(classes, key=name_of, reverse=True)
+    by_name = sorted(classes, key=name_of, reverse=True) if enabled("DRAExtendedResource") else []
     for each in sorted(by_name, key=lambda each: each["metadata"].get("creationTimestamp") or ""):
         found[CLASS_RESOURCE_PREFIX + name_of(each)] = name_of(each)
         if resource := (each.get("spec") or {}).get("extendedResourceName"):
