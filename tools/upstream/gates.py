@@ -18,7 +18,7 @@ _OF_CLIENTS = "staging/src/k8s.io/client-go/features/known_features.go"
 
 
 def _stages(source: GoSource) -> dict[str, list[list[Any]]]:
-    """By the names of the Go constants. Every component also accepts the gates of client-go, which the list lacks."""
+    """The stages by the gates' names in Go. Components also accept the gates of client-go, which the list lacks."""
     found = {
         gate["name"]: [
             [each["version"], each["preRelease"], each["default"], each["lockToDefault"]]

@@ -41,4 +41,4 @@ DROPS: Mapping[str, Callable[[Object], bool]] = {
     "ContainerRestartRules": _drop_restart_rules,
     "ImageVolume": _drop_image_volumes,
 }
-"""By gate, a function that changes a spec and returns whether it did."""
+"""Each function changes a spec for its gate, and returns whether it did."""

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.app.settings.features import features_of
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.servers import host_and_port
 from kajitori.client.transport import TransportSettings
+from kajitori.configuration.feature_gates import read_features
 from kajitori.datadir.addresses import outside_addresses
 from kajitori.datadir.known_servers import CERTIFIED, read_servers
 from kajitori.datadir.layout import Layout
@@ -32,8 +32,8 @@ Check = Callable[[Client, str], Awaitable[None]]
 
 
 def version_of(record: ClusterRecord) -> str:
-    """The version that this machine's components report."""
-    return with_own_version(features_of([f"--kubernetes-version={record.kubernetes_version}"]))
+    """The version that this machine's components report. The record's version has been checked."""
+    return with_own_version(read_features(record.kubernetes_version))
 
 
 async def _version_of(client: Client) -> str:
