@@ -63,7 +63,12 @@ def play(api, kubeconfig):
         return result["done"] and result
 
     def write(name, *options):
-        return kubectl("create", "configmap", name, "--namespace=lesson-raft", *options).returncode == 0
+        """A write that has timed out may have been committed."""
+        result = kubectl("create", "configmap", name, "--namespace=lesson-raft", *options)
+        return result.returncode == 0 or "already exists" in result.stderr
+
+    def committed():
+        return max(each["commitIndex"] for each in api.call("etcd")["members"])
 
     def control(verb, name):
         api.call("controlEtcd", name=name, verb=verb)
@@ -83,13 +88,13 @@ def play(api, kubeconfig):
 
     assert not check(1)
     first = control("stop", until(leader))
-    assert until(leader) != first and write("second") and until(lambda: check(1))
+    assert until(leader) != first and until(lambda: write("second")) and until(lambda: check(1))
 
     assert not check(2)
     second = control("stop", until(leader))
     until(lambda: check(2))
-    before = api.call("etcd")["members"]
-    assert not write("third", "--request-timeout=2s") and api.call("etcd")["members"] == before
+    before = until(committed)
+    assert not write("third", "--request-timeout=2s") and until(committed) == before
     assert api.call("lesson", lesson="raft")["run"], "a reload needs no quorum"
 
     assert not check(3)
