@@ -11,8 +11,8 @@ from kajitori.course.catalogue import built_in
 from kajitori.course.lesson import read_lesson
 from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
-from tests.course.test_format import CHECK, text
 from tests.support.course import learning
+from tests.support.lessons import CHECK, lesson_text
 
 pytestmark = pytest.mark.anyio
 RULES = "pods:\n- cpu: 1\n  labels:\n    app: mine\n"
@@ -49,7 +49,7 @@ async def test_a_lesson_leaves_nothing_behind_and_keeps_what_was_there(tmp_path)
 
 async def test_a_lesson_does_not_start_where_it_could_do_harm(tmp_path):
     role = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "a"}}
-    async with learning(tmp_path, [read_lesson(Path("a.yaml"), text(setup=[role]))]) as learner:
+    async with learning(tmp_path, [read_lesson(Path("a.yaml"), lesson_text(setup=[role]))]) as learner:
         with pytest.raises(BadRequest, match=r"a\.yaml: setup: ClusterRole .* is no namespaced kind"):
             await learner.start("a")
         with pytest.raises(BadRequest, match="3 etcd members"):
@@ -66,7 +66,7 @@ async def test_checks_report_a_teachers_mistakes_and_accept_full_width_input(tmp
     costly = "[1,2,3,4,5,6,7,8,9,10].all(a, " * 7 + "true" + ")" * 7
     expressions = ("pods.absent.spec.nodeName == ''", "size(nodes)", "nodes + 1 == 2", costly)
     checks = [*(CHECK | {"expression": each} for each in expressions), {"text": "Nodes", "input": "size(nodes)"}]
-    async with learning(tmp_path, [read_lesson(Path("a.yaml"), text({"checks": checks}))]) as learner:
+    async with learning(tmp_path, [read_lesson(Path("a.yaml"), lesson_text({"checks": checks}))]) as learner:
         await learner.start("a")
         result = await learner.call("checkStep", lesson="a", inputs=["", "", "", "", "\u3000\uff13"])
         assert result["met"] == [False, False, False, False, True] and not result["done"]

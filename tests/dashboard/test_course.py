@@ -6,8 +6,8 @@ import sys
 import pytest
 from playwright.sync_api import expect
 
-from tests.course.test_format import text
 from tests.support.dashboard import MARKUP, Api, accessibility_faults, follow, press, shows, visit
+from tests.support.lessons import lesson_text
 from tools.harness.course import Panel
 from tools.harness.dashboard import Terminal, dashboard, signed_in
 
@@ -19,7 +19,7 @@ CONTRAST = ("color-contrast", "link-in-text-block")
 def shared_page(browser, cluster, tmp_path_factory):
     step = {"title": MARKUP, "task": {"ja": f"**{MARKUP}** [a](javascript:alert(1))\n\n```\n{MARKUP}\n```"}}
     file = tmp_path_factory.mktemp("lessons") / "mine.yaml"
-    file.write_text(text(step, {"text": f"`{MARKUP}`"}, title=f"Mine {MARKUP}", summary=MARKUP), "utf-8")
+    file.write_text(lesson_text(step, {"text": f"`{MARKUP}`"}, title=f"Mine {MARKUP}", summary=MARKUP), "utf-8")
     with dashboard(cluster.kubeconfig, f"--lessons={file.parent}") as served, signed_in(browser, served) as page:
         yield page
         page.evaluate("localStorage.removeItem('kajitori:/:lesson')")
@@ -95,7 +95,7 @@ def test_a_read_only_dashboard_starts_nothing(cluster):
 
 
 def test_an_invalid_lesson_keeps_the_dashboard_from_starting(cluster, tmp_path):
-    (file := tmp_path / "a.yaml").write_text(text(page="x"), "utf-8")
+    (file := tmp_path / "a.yaml").write_text(lesson_text(page="x"), "utf-8")
     command = [sys.executable, "-m", "kajitori", "dashboard", f"--kubeconfig={cluster.kubeconfig}", f"--lessons={file}"]
     result = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
     assert result.returncode == 1 and f"{file}: page: 'x': must be one of" in result.stderr

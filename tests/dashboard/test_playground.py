@@ -14,6 +14,8 @@ import yaml
 from playwright.sync_api import expect
 
 from tests.support.dashboard import MARKUP, accessibility_faults, deployment, follow, press, shows, watched
+from tests.support.lessons import lesson_text
+from tools.harness.course import Panel
 from tools.harness.dashboard import Terminal
 from tools.harness.playground import exported_site, new_tab, until_ready
 
@@ -193,6 +195,35 @@ def test_a_bad_link_is_rejected(page, site, content, cut):
     shows(page, "The link is incomplete or too long", within="dialog")
     page.keyboard.press("Escape")
     expect(page.locator("dialog")).to_have_count(0)
+
+
+def test_a_lesson_survives_a_reload_and_one_beside_the_site_runs_a_scoring_function(page, terminal, site):
+    panel = Panel(page)
+    panel.start("Scheduling")
+    panel.solve()
+    check = {"text": "On the last node", "expression": "pods.mine.spec.nodeName == 'simulated-3'"}
+    scoring = {"start": "while True:\n    pass", "solution": "def score(pod, node): return int(node.name[-1])"}
+    (site.directory / "lessons/mine.yaml").write_text(lesson_text({"scoring": scoring}, check, title="Mine"), "utf-8")
+    (site.directory / "lessons/wrong.yaml").write_text(lesson_text(name="b", page="x"), "utf-8")
+    (site.directory / "lessons/index.txt").write_text("mine.yaml\r\nwrong.yaml\nabsent.yaml\n")
+    page.reload()
+    until_ready(page)
+    shows(page, "Make a node fit", within=".course")
+    panel.press("All lessons")
+    shows(page, "lessons/wrong.yaml: page: 'x'", "lessons/absent.yaml: HTTP 404", within=".course")
+    panel.start("Mine")
+    panel.press("Install in the scheduler")
+    shows(page, "endless loop", within=".scoring")
+    page.locator(".scoring .cm-content").fill(scoring["solution"])
+    panel.press("Install in the scheduler")
+    shows(page, "In use", within=".scoring")
+    terminal.run("kubectl run mine --image=web:1")
+    panel.until_done()
+    expect(page.locator(".scoring tbody td")).to_have_text(["…mine", "1", "2", "3"])
+    assert accessibility_faults(page) == []
+    panel.press("All lessons")
+    panel.press("Clean up")
+    expect(page.get_by_label("Namespace", exact=True)).to_have_value("")
 
 
 def test_a_second_tab_continues_the_cluster_on_the_same_view_and_reset_deletes_it(page, terminal, site):
