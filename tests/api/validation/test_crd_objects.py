@@ -5,6 +5,7 @@ from copy import deepcopy
 import pytest
 
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
+from kajitori.api.validation.structural_schemas import structural_errors
 
 _ROOT = "spec.validation.openAPIV3Schema"
 
@@ -106,3 +107,10 @@ def test_stored_version_cannot_be_removed():
     CUSTOM_RESOURCE_DEFINITION.prepare_update(new, old)
     (found,) = messages(new)
     assert found.startswith('status.storedVersions[0]: Invalid value: "v1": missing from spec.versions')
+
+
+@pytest.mark.parametrize("field", [{"pattern": "(?!a)"}, {"anyOf": [{"pattern": "(?!a)"}]}])
+def test_a_pattern_that_go_cannot_compile_is_rejected(field):
+    (error,) = structural_errors("schema", {"type": "object", "properties": {"a": {"type": "string", **field}}})
+    assert error.field.endswith(".pattern")
+    assert error.detail.startswith("must be a valid regular expression, but isn't: error parsing regexp:")

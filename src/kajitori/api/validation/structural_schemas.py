@@ -13,6 +13,7 @@ from kajitori.api.schema.rules import has_rules
 from kajitori.api.schema.structural import prune_value
 from kajitori.api.schema.structural_validation import validate
 from kajitori.api.validation.checks import Errors, each
+from kajitori.api.values.regexes import BadPattern, compiled
 
 _INT_OR_STRING = [{"type": "integer"}, {"type": "string"}]
 _EMBEDDED, _FREE, _EITHER = (
@@ -139,6 +140,16 @@ def _junctors(path: str, schema: Object, *, nested: bool, either: bool) -> Error
         yield from _nested(at, child)
     if isinstance(schema.get("not"), dict):
         yield from _nested(f"{path}.not", schema["not"])
+    if pattern := schema.get("pattern"):
+        yield from _pattern(f"{path}.pattern", pattern)
+
+
+def _pattern(path: str, pattern: str) -> Errors:
+    try:
+        compiled(pattern)
+    except BadPattern as error:
+        if "pattern too large" not in str(error):  # the limit is lower than Go's, and is reported for each value
+            yield invalid(path, pattern, f"must be a valid regular expression, but isn't: {error}")
 
 
 def _nested(path: str, schema: Object, *, either: bool = False) -> Errors:

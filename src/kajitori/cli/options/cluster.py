@@ -74,7 +74,7 @@ class ClusterOptions:
     kubernetes_version: str = _option(
         RELEASE,
         Scope.SHARED,
-        f"Kubernetes version: {', '.join(RELEASES)} (preview). A cluster moves only forward, one version at a time.",
+        f"{', '.join(RELEASES)} (preview).",
         metavar="VERSION",
         suggestions=RELEASES,
     )
@@ -125,6 +125,7 @@ class ClusterOptions:
         "number",
         metavar="HOURS",
         bounds=(1, 87_600),
+        is_advanced=True,
     )
     kubelet_config: str = _option("", Scope.MACHINE, "KubeletConfiguration file for real nodes.", "file")
     log_level: str = _option(
@@ -163,6 +164,7 @@ class ClusterOptions:
         "VXLAN for pod traffic to other machines; auto uses it only across routers.",
         section=NETWORK,
         choices=("auto", "always", "never"),
+        is_advanced=True,
     )
 
     apiserver: tuple[str, ...] = _flags(_ALL_SERVERS)
