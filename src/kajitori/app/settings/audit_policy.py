@@ -59,7 +59,12 @@ rules:
 - level: Metadata
 """
 
-_EARLIER_DEFAULTS = frozenset(("88a57593d898b1a20e22193aa5b2e7ac5abb00cb2c25006a477ca8e75288932a",))
+_EARLIER_DEFAULTS = frozenset(
+    (
+        "88a57593d898b1a20e22193aa5b2e7ac5abb00cb2c25006a477ca8e75288932a",
+        "2a13300d45a8d09560794c8f164cb53c8b6a8c036cb0e12b5f81677910df7a5b",
+    )
+)
 """The SHA-256 of each earlier AUDIT_POLICY."""
 
 
