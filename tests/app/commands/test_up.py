@@ -6,7 +6,6 @@ import pytest
 
 from kajitori.app.commands.up import record_of, reject_server_options
 from kajitori.cli.interface import CommandError, UpOptions
-from kajitori.cli.options.cluster import Scope, in_scope
 from kajitori.datadir.record import ClusterRecord
 
 DATA = Path("/d")
@@ -39,8 +38,3 @@ def test_a_worker_rejects_the_options_of_servers_by_name() -> None:
     reject_server_options(UpOptions(data_dir=DATA, given={"http_port": 8080, "log_level": "debug"}), worker)
     with pytest.raises(CommandError, match="--port, --event-ttl: only servers"):
         reject_server_options(UpOptions(data_dir=DATA, given={"port": 1, "apiserver": ("--event-ttl=1h",)}), worker)
-
-
-def test_servers_share_only_options_that_released_versions_know() -> None:
-    released = "port node_network disable tls_san scheduler_config apiserver controllers proxy store"
-    assert set(in_scope(Scope.SHARED)) == set(released.split())

@@ -1,5 +1,6 @@
 """A server's keys reach another machine, which issues certificates that the first one accepts."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -38,6 +39,17 @@ def test_another_machine_gets_keys_and_settings(layout: Layout, tmp_path: Path) 
     assert (other.pki / "etcd" / "peer.key").read_bytes() != (layout.pki / "etcd" / "peer.key").read_bytes()
     assert (other.settings / "encryption.yaml").read_text() == "secret: yes"
     assert not [path for path in other.root.rglob("*.key") if path.stat().st_mode & 0o077]
+
+
+def test_servers_share_only_options_that_released_versions_know(layout: Layout) -> None:
+    released = "port node_network disable tls_san scheduler_config apiserver controllers proxy store administrators"
+    assert set(collect(layout, RECORD).settings) == set(released.split())
+
+
+@pytest.mark.parametrize("version", ["1.34", "1.36", "1.37"])
+def test_a_joining_server_gets_the_kubernetes_version(layout: Layout, tmp_path: Path, version: str) -> None:
+    keys = collect(layout, replace(RECORD, kubernetes_version=version))
+    assert install(Layout(tmp_path / "second"), ClusterRecord(joined_as="second"), keys).kubernetes_version == version
 
 
 def test_joining_server_is_trusted_by_members_with_the_previous_ca(layout: Layout, tmp_path: Path) -> None:
