@@ -29,7 +29,10 @@ class HostedLoop(asyncio.BaseEventLoop):
         self._turn_ends_s = 0.0
 
     def turn(self) -> float | None:
-        """Runs what is due. Returns the seconds until more is due; None if nothing is scheduled."""
+        """Runs what is due. Returns the seconds until more is due; None if nothing is scheduled.
+
+        Another loop may be running, but none of its tasks: Python 3.14 has one current task for each thread.
+        """
         host = asyncio._get_running_loop()
         asyncio._set_running_loop(None)
         self._turn_ends_s = time.monotonic() + TURN_S
