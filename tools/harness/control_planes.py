@@ -79,7 +79,13 @@ def server_options(folder: Path) -> dict[str, object]:
 
 @contextmanager
 def upstream(
-    programs: Path, *, schedules: bool, controls: bool = True, admits: bool = False, controllers: str = "*"
+    programs: Path,
+    *,
+    schedules: bool,
+    controls: bool = True,
+    admits: bool = False,
+    controllers: str = "*",
+    server_flags: Mapping[str, object] | None = None,
 ) -> Iterator[ControlPlane]:
     """`programs` is the folder of PROGRAMS. Client rate limits are lifted. `controls` starts the controllers.
     `admits` keeps the admission plugins that rely on them even without."""
@@ -112,7 +118,7 @@ def upstream(
         # Without a default route, the API server finds no address to advertise.
         address = {"bind-address": "127.0.0.1", "secure-port": port, "advertise-address": "192.0.2.1"}
         disabled = {} if controls or admits else {"disable-admission-plugins": _NEED_CONTROLLERS}
-        options = server_options(folder) | disabled
+        options = {**server_options(folder), **disabled, **(server_flags or {})}
         start("kube-apiserver", {"etcd-servers": store, "cert-dir": folder, **address, **options})
         wait_for("/readyz", lambda response: response == b"ok")
         workers = {f"concurrent-{loop}-syncs": _WORKERS for loop in _LOOPS}

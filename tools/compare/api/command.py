@@ -1,7 +1,7 @@
 """Sends the same generated requests to kube-apiserver and to Kajitori, and prints how far the responses agree.
 
-    ./run compare api FOLDER [--kubernetes-version V] [--seed N] [--cases N] [--record FILE] [--write]
-    ./run compare api RECORDING [--kubernetes-version V]
+    ./run compare api FOLDER [--kubernetes-version V] [--feature-gates LIST] [--seed N] [--cases N] [--record FILE]
+    ./run compare api RECORDING [--kubernetes-version V] [--feature-gates LIST]
 
 FOLDER contains `kube-apiserver` and `etcd`. A RECORDING from --record takes their place. The exit code is 1 if fewer
 than 99.5 % of the statuses agree, or fewer than 97 % of the whole responses.
@@ -12,7 +12,11 @@ import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from kajitori.api.registry import built_in
+from kajitori.cli.options.features import feature_flags
 from kajitori.configuration.feature_gates import read_features
+from kajitori.configuration.section import BadConfiguration
+from kajitori.upstream.api_versions import AVAILABILITY
 from kajitori.upstream.features import use
 from kajitori.upstream.release import RELEASE, RELEASES
 from tools.compare.api import exchanges
@@ -47,7 +51,10 @@ def _upstream_exchanges(arguments: argparse.Namespace) -> list[Exchange]:
     if arguments.source.is_file():
         return exchanges.read_recording(arguments.source)
     print("recording kube-apiserver", flush=True)
-    with control_planes.upstream(arguments.source, schedules=False, controls=False) as upstream:
+    # Upstream's gates do not serve their API versions.
+    versions = sorted({each.api_version for each in built_in() if each.qualified_name in AVAILABILITY})
+    flags = {"feature-gates": arguments.feature_gates, "runtime-config": ",".join(f"{each}=true" for each in versions)}
+    with control_planes.upstream(arguments.source, schedules=False, controls=False, server_flags=flags) as upstream:
         return list(exchanges.send(upstream.target, generate(arguments.seed, arguments.cases)))
 
 
@@ -55,6 +62,7 @@ def main(argv: list[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("source", metavar="FOLDER|RECORDING", type=Path)
     parser.add_argument("--kubernetes-version", choices=RELEASES, default=RELEASE, help="that of upstream's server")
+    parser.add_argument("--feature-gates", metavar="NAME=BOOL,...", default="", help="for both servers")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--cases", type=int, default=2000, help="requests for each row (default 2000)")
     parser.add_argument("--show", type=int, default=10, help="print this many differences (default 10)")
@@ -67,13 +75,18 @@ def main(argv: list[str]) -> int:
         parser.error("a recording has its own requests: leave out --seed and --cases, or pass a folder")
     if arguments.cases < 1:
         parser.error("--cases must be at least 1")
-    version = arguments.kubernetes_version
-    use(read_features(version))
+    if arguments.write and arguments.feature_gates:
+        parser.error("the manual's tables are for the default gates: leave out --write or --feature-gates")
+    version, gates = arguments.kubernetes_version, arguments.feature_gates
+    try:
+        use(read_features(version, filter(None, gates.split(","))))
+    except BadConfiguration as error:
+        parser.error(str(error))
     expected = _upstream_exchanges(arguments)
     if arguments.record:
         exchanges.write_recording(arguments.record, expected)
     print(f"replaying {len(expected):,} requests", flush=True)
-    with control_planes.own_server("--allow-privileged=false", f"--kubernetes-version={version}") as own:
+    with control_planes.own_server("--allow-privileged=false", *feature_flags(version, [gates])) as own:
         actual = [response for _, response in exchanges.send(own.target, (request for request, _ in expected))]
     levels: dict[str, list[int]] = {}
     differences = []
