@@ -5,6 +5,7 @@ import pytest
 from kajitori.api.meta import ObjectKey
 from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.plugins.volume_plans import plan
+from kajitori.upstream.features import Features, using
 
 ONE_DISK = "1Gi"
 
@@ -240,6 +241,8 @@ def test_a_driver_can_keep_pods_off_the_nodes_that_lack_it(world, pod):
     volume = pod(volumes=[{"name": "v", "awsElasticBlockStore": {"volumeID": "vol-1"}}])
     world.cluster.csi_drivers[ObjectKey("", "ebs.csi.aws.com")] = {"spec": {"preventPodSchedulingIfMissing": True}}
     message = "0/1 nodes are available: 1 ebs.csi.aws.com CSI driver is not installed on the node."
-    assert world.decide(volume).message == message
-    _limited(world, "ebs.csi.aws.com", 1)
     assert world.decide(volume).node == "a"
+    with using(Features(switched=frozenset({"VolumeLimitScaling"}))):
+        assert world.decide(volume).message == message
+        _limited(world, "ebs.csi.aws.com", 1)
+        assert world.decide(volume).node == "a"

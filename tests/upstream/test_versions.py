@@ -216,3 +216,33 @@ def test_gang_scheduling_works_with_the_api_of_the_preview():
         assert (placed, condition["status"]) == (2, "True")
 
     on_cluster("1.37", scenario, "GenericWorkload=true")
+
+
+@pytest.mark.parametrize(("version", "keeps"), [("1.35", True), ("1.36", False)])
+def test_a_suspended_job_loses_its_start_time_only_with_the_gate(version, keeps):
+    async def scenario(cluster):
+        job = workload("Job", "j", restartPolicy="Never")
+        job["spec"]["activeDeadlineSeconds"] = 20
+        job["spec"]["template"]["metadata"]["annotations"] = {"kajitori.dev/simulated-runs-for": "1h"}
+        await cluster.apply(job)
+        await cluster.advance(5)
+        await cluster.client.patch(batch.JOB, "j", {"spec": {"suspend": True}}, "default")
+        await cluster.advance(60)
+        status = (await cluster.client.get(batch.JOB, "j", "default"))["status"]
+        assert ("startTime" in status, [each["type"] for each in status["conditions"]]) == (keeps, ["Suspended"])
+
+    on_cluster(version, scenario)
+
+
+def test_the_group_of_a_data_source_is_a_subdomain():
+    async def scenario(cluster):
+        source = {"apiGroup": "Not_A_Group", "kind": "K", "name": "n"}
+        claim = named(
+            "c", accessModes=["ReadWriteOnce"], resources={"requests": {"storage": "1"}}, dataSourceRef=source
+        )
+        with pytest.raises(Invalid) as raised:
+            await cluster.client.create(core.PERSISTENT_VOLUME_CLAIM, claim)
+        fields = [cause["field"] for cause in raised.value.details["causes"]]
+        assert fields == ["spec.dataSource.apiGroup", "spec.dataSourceRef.apiGroup"]
+
+    on_cluster("1.34", scenario)

@@ -91,6 +91,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
 }
 """Maps upstream's names, which `names` lists too, to the controllers."""
 _GATES: dict[Factory, str] = {
+    DeviceTaintEvictionController: "DRADeviceTaints",
     ServingBundlePublisher: "ClusterTrustBundle",
     PodRequestCleaner: "PodCertificateRequest",
     StorageVersionMigrator: "StorageVersionMigrator",

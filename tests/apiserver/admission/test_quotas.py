@@ -18,6 +18,7 @@ from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 from kajitori.testing.requests import ADMIN
+from kajitori.upstream.features import Features, using
 
 
 class World:
@@ -314,6 +315,13 @@ def test_claims_and_pods_share_the_quota_of_an_extended_resource():
     assert used_gpus(world) == ("3", "1")
     with pytest.raises(Forbidden, match="exceeded quota"):
         world.admit(core.POD, gpu_pod("late", 1))
+
+
+def test_claims_are_no_extended_resources_without_the_gate():
+    with using(Features(35)):
+        world = gpu_world(3)
+        world.objects.put(RESOURCE_CLAIM, world.admit(RESOURCE_CLAIM, gpu_claim("c", 2)))
+        assert used_gpus(world) == ("2", "0")
 
 
 def test_the_requests_of_a_pod_cover_one_claim_while_the_pod_counts():

@@ -8,6 +8,7 @@ from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.controllers.statefulset.controller import StatefulSetController
 from kajitori.controllers.statefulset.identity import claim_owners, make_pod, ordinal_of
 from kajitori.controllers.statefulset.plan import Create, Delete, Revisions, plan
+from kajitori.upstream.features import Features, using
 
 REVISIONS = Revisions("db-old", "db-new")
 
@@ -82,16 +83,6 @@ def rolling(**rolling_update: Any) -> dict[str, Any]:
         (make_set(3), [pod(0, "db-old"), pod(1, "db-old"), pod(2, state="unready")], []),
         (make_set(3, **rolling(partition=2)), [pod(0, "db-old"), pod(1, "db-old"), pod(2)], []),
         (make_set(3, **rolling(partition=2)), [pod(0, "db-old")], ["create 1 db-old"]),
-        (
-            make_set(3, **rolling(maxUnavailable=2)),
-            [pod(n, "db-old") for n in range(3)],
-            ["delete db-2", "delete db-1"],
-        ),
-        (
-            make_set(4, **PARALLEL, **rolling(maxUnavailable=2)),
-            [pod(0, "db-old", "unready"), pod(1, "db-old"), pod(2, "db-old"), pod(3, "db-old")],
-            ["delete db-3"],
-        ),
         # The new template may repair an unhealthy pod, so the update continues whatever that pod's state is.
         (make_set(3, **PARALLEL), [pod(0, "db-old", "unready"), pod(1, "db-old"), pod(2, "db-old")], ["delete db-2"]),
         (make_set(3, **PARALLEL), [pod(0, "db-old", "unready"), pod(1, "db-old"), pod(2)], ["delete db-1"]),
@@ -104,6 +95,15 @@ def rolling(**rolling_update: Any) -> dict[str, Any]:
 )
 def test_plan(statefulset: dict[str, Any], pods: list[dict[str, Any]], expected: list[str]) -> None:
     assert decide(statefulset, *pods) == expected
+
+
+def test_max_unavailable_applies_only_with_its_gate():
+    old = [pod(n, "db-old") for n in range(4)]
+    ordered, parallel = make_set(4, **rolling(maxUnavailable=2)), make_set(4, **PARALLEL, **rolling(maxUnavailable=2))
+    with using(Features(switched=frozenset({"MaxUnavailableStatefulSet"}))):
+        assert decide(ordered, *old) == ["delete db-3", "delete db-2"]
+        assert decide(parallel, pod(0, "db-old", "unready"), *old[1:]) == ["delete db-3"]
+    assert decide(ordered, *old) == ["delete db-3"]
 
 
 def test_pod_has_the_identity_of_its_ordinal() -> None:

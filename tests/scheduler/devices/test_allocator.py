@@ -11,6 +11,7 @@ from kajitori.scheduler.devices.pools import Pool, pool_of, reach_of
 from kajitori.scheduler.devices.requests import read_claim
 from kajitori.scheduler.devices.results import allocation_result
 from kajitori.scheduler.devices.usage import Usage
+from kajitori.upstream.features import Features, using
 from tests.support.devices import (
     DRIVER,
     attribute,
@@ -120,6 +121,13 @@ def test_a_tainted_device_needs_a_toleration():
     devices = Devices(resource_slice("a", device("x", taints=[{"key": "hot", "effect": "NoSchedule"}])))
     assert devices.take() == NO_FIT
     assert devices.take(request(tolerations=[{"key": "hot", "operator": "Exists"}])) == ["x"]
+
+
+def test_a_stored_taint_has_no_effect_without_its_gate():
+    with using(Features(35)):
+        assert Devices(resource_slice("a", device("x", taints=[{"key": "hot", "effect": "NoSchedule"}]))).take() == [
+            "x"
+        ]
 
 
 def test_the_allocation_selects_the_nodes_that_reach_its_devices():

@@ -24,6 +24,7 @@ _EACH = "*"
 _POD_SPEC = "io.k8s.api.core.v1.PodSpec"
 _NOT_DROPPED = (
     "io.k8s.api.core.v1.ContainerStatus.stopSignal",  # upstream keeps it
+    "io.k8s.api.resource.v1.AllocationResult.allocationTimestamp",  # likewise
     f"{_POD_SPEC}.schedulingGroup",  # admission drops it with a warning
     "io.k8s.api.core.v1.TypedObjectReference.namespace",  # a claim loses the whole reference; see `defaults.volumes`
 )

@@ -330,6 +330,8 @@ def _data_source(path: str, source: Object | None) -> Errors:
         yield invalid(
             path, source.get("kind") or "", "must be 'PersistentVolumeClaim' when referencing the default apiGroup"
         )
+    if group := source.get("apiGroup"):
+        yield from must(f"{path}.apiGroup", group, subdomain_errors(group))
 
 
 def validate_claim(claim: Object) -> list[FieldError]:

@@ -27,6 +27,7 @@ from kajitori.apiserver.admission.plugin import PODS, Kind
 from kajitori.apiserver.admission.quota_claims import ExtendedClaims
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock
+from kajitori.upstream.features import enabled
 
 
 class Charge(NamedTuple):
@@ -54,7 +55,7 @@ class Sum:
     def usage_of(self, kind: Kind, obj: Object, *, coverable: bool = True) -> Usage:
         """The object's usage for this quota. Without `coverable`, a claim is charged in full."""
         usage = usage_of(kind, obj)
-        if kind == DEVICE_CLAIMS:
+        if kind == DEVICE_CLAIMS and enabled("DRAExtendedResource"):
             usage |= extended_usage(obj, self._find_class, self._covered(obj) if coverable else {})
         return {name: amount for name, amount in usage.items() if name in self.used}
 

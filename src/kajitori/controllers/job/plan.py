@@ -25,6 +25,7 @@ from kajitori.controllers.job.pods import (
 from kajitori.controllers.job.policies import early_success
 from kajitori.controllers.job.tracking import Count, observe, track
 from kajitori.controllers.pods import by_progress
+from kajitori.upstream.features import enabled
 
 WRITES_PER_ROUND_MAX = 500
 COMPLETED = "Reached expected number of succeeded pods"
@@ -207,7 +208,8 @@ def _note_suspension(job: Object, status: Object, now_s: float, result: Plan) ->
         if not was_suspended:
             _set(status, "Suspended", "True", "JobSuspended", "Job suspended", now_s)
             result.events.append(("Normal", "Suspended", "Job suspended"))
-        status.pop("startTime", None)
+        if enabled("MutableSchedulingDirectivesForSuspendedJobs"):
+            status.pop("startTime", None)
     elif was_suspended:
         _set(status, "Suspended", "False", "JobResumed", "Job resumed", now_s)
         result.events.append(("Normal", "Resumed", "Job resumed"))
@@ -246,7 +248,7 @@ def _finish(job: Object, status: Object, end: End, *, settled: bool, now_s: floa
 
 def _wait_for_deadline(job: Object, status: Object, now_s: float, result: Plan) -> None:
     deadline, start = job["spec"].get("activeDeadlineSeconds"), status.get("startTime")
-    if deadline is None or not start or condition_is({"status": status}, "FailureTarget"):
+    if deadline is None or not start or job["spec"].get("suspend") or condition_is({"status": status}, "FailureTarget"):
         return
     left_s = max(0.0, parse_timestamp(start) + deadline - now_s)
     result.again_s = left_s if result.again_s is None else min(result.again_s, left_s)

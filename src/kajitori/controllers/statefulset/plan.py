@@ -14,6 +14,7 @@ from kajitori.controllers.history import POD_HASH_LABEL
 from kajitori.controllers.pods import is_available
 from kajitori.controllers.replicas import replicas_of, resolve
 from kajitori.controllers.statefulset.identity import first_ordinal, ordinal_of
+from kajitori.upstream.features import enabled
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +58,8 @@ def partition_of(statefulset: Object) -> int:
 
 def max_unavailable(statefulset: Object) -> int:
     rolling = (statefulset["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
-    return max(1, resolve(rolling.get("maxUnavailable", 1), replicas_of(statefulset), up=False))
+    limit = rolling.get("maxUnavailable", 1) if enabled("MaxUnavailableStatefulSet") else 1
+    return max(1, resolve(limit, replicas_of(statefulset), up=False))
 
 
 def plan(statefulset: Object, pods: Sequence[Object], revisions: Revisions, now_s: float) -> Plan:

@@ -17,6 +17,7 @@ from kajitori.scheduler.devices.capacity import consumption
 from kajitori.scheduler.devices.pools import CounterId, Device, DeviceId, Pool, Reach
 from kajitori.scheduler.devices.requests import Claim, Option
 from kajitori.scheduler.devices.usage import Usage
+from kajitori.upstream.features import enabled
 
 DEVICES_MAX = 32
 """The API's limit for one claim."""
@@ -280,7 +281,7 @@ def _attribute(claim: Claim, constraint: int, device: Device) -> Hashable:
 
 
 def _tolerates_taints(option: Option, device: Device) -> bool:
-    return all(
+    return not enabled("DRADeviceTaints") or all(
         tolerates(option.spec.get("tolerations") or (), taint)
         for taint in device.document.get("taints") or ()
         if taint["effect"] in ("NoSchedule", "NoExecute")

@@ -13,6 +13,7 @@ from kajitori.scheduler.model.disks import clash
 from kajitori.scheduler.model.node_table import ABSENT, Column, Mask, NodeTable
 from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.model.row_cache import Rows
+from kajitori.upstream.features import enabled
 
 _ZONE, _REGION = "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
 ZONE_LABELS = {
@@ -110,7 +111,7 @@ class NodeVolumeLimits(Filter):
 
 def _with_drivers(drivers: Iterable[str], cluster: Cluster) -> Iterator[tuple[str, Mask]]:
     """For each driver with `preventPodSchedulingIfMissing`, the nodes that have it, and the reason for the others."""
-    for name in drivers:
+    for name in drivers if enabled("VolumeLimitScaling") else ():
         if (cluster.csi_drivers.get(ObjectKey("", name)) or {}).get("spec", {}).get("preventPodSchedulingIfMissing"):
             installed = np.zeros(cluster.nodes.rows, bool)
             for csi_node in cluster.csi_nodes.values():
