@@ -65,6 +65,15 @@ def test_a_cluster_elsewhere_is_found_by_its_name(clusters: Path, tmp_path_facto
     assert registered(clusters) == {clusters / "dev": "dev"}
 
 
+def test_a_purge_and_a_rejected_first_start_free_the_name(clusters, tmp_path_factory):
+    elsewhere = tmp_path_factory.mktemp("elsewhere")
+    write_record(Layout(elsewhere), ClusterRecord(nodes=0))
+    register(clusters, elsewhere, "big")
+    assert kajitori("down", "--purge", "--data-dir", elsewhere) == 0
+    assert kajitori("up", "--name=new", "--nodes=0", "--kubernetes-version=1.2") == 1
+    assert [path.name for path in clusters.iterdir()] == ["dev"]
+
+
 def test_a_backup_is_not_written_where_it_would_end_with_the_sandbox(
     clusters: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

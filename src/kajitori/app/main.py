@@ -6,6 +6,7 @@ import gc
 import os
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -43,6 +44,14 @@ def _enter_sandbox(data_dir: Path, *, start: bool = False, stops: bool = False, 
         enter(data_dir, start=start, stops=stops, writes=writes)
 
 
+def _releasing_name(data_dir: Path) -> AbstractContextManager[None]:
+    if not HAS_CONTAINERS:
+        return nullcontext()
+    from kajitori.app.commands.sandboxed import releasing_name
+
+    return releasing_name(data_dir)
+
+
 class Kajitori:
     """The `Application` that carries out the commands."""
 
@@ -53,13 +62,15 @@ class Kajitori:
             enter_for_up(options)
         from kajitori.app.commands.up import up
 
-        up(options, in_place=True)
+        with _releasing_name(options.data_dir):
+            up(options, in_place=True)
 
     def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> reports.Stopped:
         _enter_sandbox(data_dir, start=True, stops=True)
         from kajitori.app.commands.down import down
 
-        return down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
+        with _releasing_name(data_dir):
+            return down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
 
     def restart(self, data_dir: Path, given: Mapping[str, Any]) -> None:
         _enter_sandbox(data_dir)
@@ -160,7 +171,8 @@ class Kajitori:
         enter_new(data_dir, name, lambda: has_volumes(archive))
         from kajitori.backup.restore import restore
 
-        return restore(data_dir, archive, force=force, yes=yes)
+        with _releasing_name(data_dir):
+            return restore(data_dir, archive, force=force, yes=yes)
 
     def store_rejoin(self, data_dir: Path, address: str) -> None:
         require_linux("the embedded etcd")

@@ -3,8 +3,8 @@
 import os
 import shutil
 import sys
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NoReturn
 
@@ -73,6 +73,19 @@ def enter_new(root: Path, name: str, has_nodes: Callable[[], bool]) -> None:
             _remove_unused(layout)
             raise
         _run(layout)
+
+
+@contextmanager
+def releasing_name(root: Path) -> Iterator[None]:
+    """Frees the name of a cluster that does not exist after the command. `_run` does that for one in a sandbox."""
+    is_named = False
+    with suppress(OSError):
+        is_named = not this_sandbox() and registry.is_named(root)
+    try:
+        yield
+    finally:
+        if is_named:
+            _remove_unused(Layout(root))
 
 
 def create(layout: Layout) -> None:
