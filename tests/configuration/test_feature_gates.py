@@ -98,6 +98,24 @@ def test_a_cluster_moves_only_forward_by_one_version():
         checked_features(record("1.35", "ImageVolume=false"), record("1.36", "ImageVolume=false"))
 
 
+def test_a_worker_follows_a_restored_server_to_an_earlier_version():
+    before, after = (replace(record(version), control_plane=False) for version in ("1.37", "1.34"))
+    assert checked_features(before, after) == Features(34)
+
+
+@pytest.mark.parametrize("command", ["up", "test", "envtest"])
+def test_an_empty_version_is_not_the_default(command, tmp_path, capsys, monkeypatch):
+    monkeypatch.setenv("KAJITORI_DATA_DIR", str(tmp_path))
+    assert kajitori(command, "--kubernetes-version=", *(["--", "true"] if command == "test" else [])) != 0
+    assert "--kubernetes-version '': not supported" in capsys.readouterr().err
+
+
+def test_status_shows_the_version_and_the_changed_gates(tmp_path, capsys):
+    write_record(Layout(tmp_path), record("1.35", "EnvFiles=false,ImageVolume=true"))
+    kajitori("status", "--data-dir", tmp_path)
+    assert "version       Kubernetes 1.35 with EnvFiles=false\n" in capsys.readouterr().out
+
+
 @pytest.mark.parametrize(
     ("stored", "number"),
     [(record(), 1), (record(gates="GenericWorkload=true"), 1), (record("1.35"), 5), (record(gates="EnvFiles=0"), 5)],

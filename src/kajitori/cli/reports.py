@@ -33,6 +33,9 @@ class ClusterStatus:
     http_port: int = 0
     https_port: int = 0
     """The ports of the Ingress."""
+    kubernetes_version: str = ""
+    feature_gates: dict[str, bool] = field(default_factory=dict)
+    """The gates that differ from their default."""
 
     @property
     def healthy(self) -> bool:

@@ -2,6 +2,7 @@
 
 import difflib
 import re
+import shlex
 from collections.abc import Iterable, Iterator
 
 from kajitori.configuration.section import BadConfiguration
@@ -22,7 +23,7 @@ def read_version(text: str) -> int:
     """The minor version of `1.35`, `v1.35` or `1.35.2`. Raises BadConfiguration."""
     found = re.fullmatch(rf"v?{MAJOR}\.([0-9]{{1,3}})(\.([0-9]+|x))?", text)
     if found is None or int(found[1]) not in PATCHES:
-        raise BadConfiguration(f"--kubernetes-version {text}: not supported; choose {', '.join(RELEASES)}")
+        raise BadConfiguration(f"--kubernetes-version {shlex.quote(text)}: not supported; choose {', '.join(RELEASES)}")
     return int(found[1])
 
 

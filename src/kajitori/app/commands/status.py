@@ -6,6 +6,7 @@ from pathlib import Path
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import condition_is, name_of
+from kajitori.app.settings.features import features_of
 from kajitori.cli.reports import ClusterStatus, ComponentStatus
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
@@ -41,6 +42,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
     server = f"127.0.0.1:{record.port if record.role.is_server else SWITCH_PORT}"
     clocks = asyncio.run(skewed_clocks(layout, SystemClock(), server)) if running and record.has_switch else {}
     disk = full_disk(layout) or "ok"
+    features = features_of((), record)
     return ClusterStatus(
         str(layout.root),
         running,
@@ -53,6 +55,8 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         clocks,
         record.http_port,
         record.https_port,
+        features.release,
+        {name: name in features.enabled_gates() for name in sorted(features.switched)},
     )
 
 

@@ -8,7 +8,7 @@ from kajitori.cli.options.features import GATES, VERSION
 from kajitori.configuration.feature_gates import read_features, usable_features
 from kajitori.configuration.section import BadConfiguration
 from kajitori.datadir.flags import Flags
-from kajitori.datadir.record import ClusterRecord
+from kajitori.datadir.record import ClusterRecord, Role
 from kajitori.upstream.features import Features
 
 log = logging.getLogger("kajitori.app")
@@ -17,7 +17,7 @@ log = logging.getLogger("kajitori.app")
 def features_of(arguments: Sequence[str], record: ClusterRecord | None = None) -> Features:
     """`arguments` are texts `--name=value`. Raises CommandError."""
     flags, record = Flags(arguments), record or ClusterRecord()
-    version = flags.text(VERSION) or record.kubernetes_version
+    version = flags.text(VERSION) if flags.all(VERSION) else record.kubernetes_version
     try:
         if flags.all(GATES):
             return read_features(version, flags.list(GATES))
@@ -38,7 +38,8 @@ def checked_features(before: ClusterRecord | None, after: ClusterRecord) -> Feat
     """The features with which `up` starts a cluster that ran as `before`. Raises CommandError."""
     if before is not None:
         old, new = (features_of([f"--{VERSION}={each.kubernetes_version}"]) for each in (before, after))
-        if new.minor < old.minor:
+        # A worker stores no objects, and must follow servers that were restored from a backup of an earlier version.
+        if new.minor < old.minor and after.role is not Role.WORKER:
             raise CommandError(
                 f"--{VERSION} {new.release}: this cluster runs {old.release}, and cannot be downgraded: keep that "
                 "version, or create a new cluster"

@@ -72,6 +72,11 @@ def _steps(one: tuple[int, int], other: tuple[int, int]) -> int:
 async def reject_older_server(client: Client, server: str, own: str = VERSION) -> None:
     """Raises CommandError if this machine's version is newer than the server's."""
     theirs = await _version_of(client) or own
+    if (served := release_of(theirs)[:2]) < release_of(own)[:2]:
+        raise CommandError(
+            f"this machine is set to Kubernetes {own.partition('+')[0]} and the server {server} runs "
+            f"{theirs.partition('+')[0]}: move all servers first, or add --kubernetes-version {served[0]}.{served[1]}"
+        )
     if release_of(own) > release_of(theirs):
         raise CommandError(
             f"this machine has Kajitori {own} and the server {server} still has {theirs}: upgrade all servers first, "
