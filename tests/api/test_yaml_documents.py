@@ -5,10 +5,12 @@ from typing import Any
 
 import orjson
 import pytest
+import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kajitori.api.yaml_documents import YamlError, dump_yaml, load_yaml, repeated_keys
+from kajitori.api import yaml_documents
+from kajitori.api.yaml_documents import YamlError, dump_yaml, load_yaml, load_yaml_documents, repeated_keys
 
 TEXTS = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
 FLOATS = st.floats(allow_nan=False, allow_infinity=False)
@@ -72,6 +74,45 @@ def test_alias_bomb_is_rejected(item: bytes) -> None:
     lines += [b"a%d: &a%d [%b]" % (n, n, b",".join([b"*a%d" % (n - 1)] * 10)) for n in range(1, 10)]
     with pytest.raises(YamlError, match="excessive aliasing"):
         load_yaml(b"\n".join(lines))
+
+
+@pytest.mark.parametrize("parser", [yaml.CSafeLoader, yaml.SafeLoader])
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("    image: b\n   ports: []\n", "line 8: did not find expected key"),
+        ("     image: b\n", "line 8: mapping values are not allowed in this context"),
+        ("\timage: b\n", "line 8: found a tab character that violates indentation"),
+        ("    image:b\n    x: y\n", "line 9: could not find expected ':'"),
+        ('    image: "b\n    x: y\n', "line 10: found unexpected end of stream"),
+        ("    args: [a\n    x: y\n", "line 8: did not find expected ',' or ']'"),
+        ("    args: [a,,]\n", "line 7: did not find expected node content"),
+        ("    args:\n      - a\n      b: c\n", "line 9: did not find expected '-' indicator"),
+        ("    image: - a\n", "line 8: block sequence entries are not allowed in this context"),
+        ("    image: @b\n", "line 8: found character that cannot start any token"),
+    ],
+)
+def test_a_syntax_error_has_the_line_and_words_of_kubectl(
+    parser: type, text: str, message: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The messages are those of kubectl 1.36 for the same text."""
+    monkeypatch.setattr(yaml_documents, "_Parser", parser)
+    with pytest.raises(YamlError) as raised:
+        load_yaml("apiVersion: v1\nkind: Pod\nmetadata:\n  name: a\nspec:\n  containers:\n  - name: a\n" + text)
+    assert yaml_documents.yaml_error(raised.value) == f"yaml: {message}"
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("a:\n  b: c\n d: e", "line 6: did not find expected key (while parsing a block mapping from line 4)"),
+        ("a: *b", "line 4: unknown anchor 'b' referenced"),
+    ],
+)
+def test_an_error_in_a_later_document_names_its_line_in_the_file(text: str, problem: str) -> None:
+    with pytest.raises(YamlError) as raised:
+        load_yaml_documents("---\nfirst: 1\n---\n" + text)
+    assert yaml_documents.yaml_problem(raised.value) == problem
 
 
 def test_aliases_and_merges_within_bounds_are_copies() -> None:

@@ -48,15 +48,42 @@ _WORDS: dict[str, bool | None] = {
 _INTEGERS = range(-(2**63), 2**64)
 _NO_KEY = object()
 _MERGE = object()
+_AS_IN_LIBYAML = {
+    r"while parsing a block mapping: expected <block end>.*": "did not find expected key",
+    r"while parsing a block collection: expected <block end>.*": "did not find expected '-' indicator",
+    r".*: expected (',' or '.'), but got.*": r"did not find expected \1",
+    r".*: expected the node content.*": "did not find expected node content",
+    r".*: mapping values are not allowed here": "mapping values are not allowed in this context",
+    r".*: sequence entries are not allowed here": "block sequence entries are not allowed in this context",
+    r".*: found character '\\t' that cannot.*": "found a tab character that violates indentation",
+    r".*: found character .* that cannot.*": "found character that cannot start any token",
+}
+"""The common errors of PyYAML's parser in Python, which a browser has to use."""
 
 
 def yaml_error(error: yaml.YAMLError) -> str:
-    """The error message of go-yaml: the problem, and its line unless that is the first."""
+    """The message of go-yaml v2, for kubectl and the API server. It omits the first line's number, and names the line
+    before the problem unless the scanner found it."""
     if not isinstance(error, yaml.MarkedYAMLError):
         return f"yaml: {error}"
-    lines = [mark.line for mark in (error.context_mark, error.problem_mark) if mark is not None and mark.line]
-    line = lines[0] + isinstance(error, yaml.scanner.ScannerError) if lines else 0
-    return f"yaml: line {line}: {error.problem}" if line else f"yaml: {error.problem}"
+    problem, context = (mark.line if mark else 0 for mark in (error.problem_mark, error.context_mark))
+    line = problem + isinstance(error, yaml.scanner.ScannerError) if problem else context
+    return f"yaml: line {line}: {_problem(error)}" if line else f"yaml: {_problem(error)}"
+
+
+def _problem(error: yaml.MarkedYAMLError) -> str:
+    for pattern, words in _AS_IN_LIBYAML.items():
+        if found := re.fullmatch(pattern, f"{error.context}: {error.problem}"):
+            return found.expand(words)
+    return str(error.problem)
+
+
+def yaml_problem(error: yaml.YAMLError) -> str:
+    """For Kajitori's own messages: the problem with its line, and the line on which the unfinished part begins."""
+    if not isinstance(error, yaml.MarkedYAMLError) or error.problem_mark is None:
+        return " ".join(str(error).split())
+    line, began = (mark.line + 1 for mark in (error.problem_mark, error.context_mark or error.problem_mark))
+    return f"line {line}: {_problem(error)}" + (f" ({error.context} from line {began})" if began != line else "")
 
 
 class _Read(NamedTuple):
@@ -270,9 +297,18 @@ def load_yaml(text: bytes | str) -> Any:
     return _read(text).value if document is None else document
 
 
-def load_yaml_documents(text: str) -> list[Any]:
-    """All documents of a file, without the empty ones."""
-    return [document for part in _BETWEEN_DOCUMENTS.split(text) if (document := load_yaml(part)) is not None]
+def load_yaml_documents(text: str, *, lines_before: int = 0) -> list[Any]:
+    """All documents of a file, without the empty ones. Raises YamlError, which names a line of the whole file."""
+    documents, lines = [], lines_before
+    for part in _BETWEEN_DOCUMENTS.split(text):
+        try:
+            document = load_yaml(part)
+        except YamlError:
+            document = load_yaml("\n" * lines + part)  # fails again; padding every part would take quadratic time
+        if document is not None:
+            documents.append(document)
+        lines += part.count("\n")
+    return documents
 
 
 def repeated_keys(text: bytes) -> list[str]:

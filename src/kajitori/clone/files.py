@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.meta import Object
-from kajitori.api.yaml_documents import YamlError, load_yaml_documents, yaml_error
+from kajitori.api.yaml_documents import YamlError, load_yaml_documents, yaml_problem
 from kajitori.clone.report import Action
 from kajitori.clone.source import CloneError, Source
 
@@ -22,16 +22,18 @@ def read_dump(path: Path) -> Source:
     """Raises CloneError."""
     source = Source(f"the {'directory' if path.is_dir() else 'file'} {path}")
     for file in _files(path, source) if path.is_dir() else [path]:
+        lines = 0
         try:
             for part in _APPENDED.split(_text(file)):
-                for document in load_yaml_documents(part):
+                for document in load_yaml_documents(part, lines_before=lines):
                     source.add(list(_objects(file, document)))
+                lines += part.count("\n")
         except OSError as error:
             raise CloneError(f"cannot read {file}: {error.strerror}") from error
         except UnicodeError:
             raise CloneError(f"{file} is not text in UTF-8 or UTF-16: {_DUMP}") from None
         except YamlError as error:
-            raise CloneError(f"{file} is neither YAML nor JSON ({yaml_error(error)}): {_DUMP}") from None
+            raise CloneError(f"{file} is neither YAML nor JSON ({yaml_problem(error)}): {_DUMP}") from None
     return source
 
 

@@ -20,7 +20,7 @@ from typing import Any
 
 from kajitori.api.meta import Object, annotations_of, labels_of, namespace_of
 from kajitori.api.values.quantity import milli, value
-from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys
+from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys, yaml_problem
 from kajitori.configuration.section import BadConfiguration, Section, duration_s
 
 NAMESPACE, NAME, KEY = "kube-system", "simulated-pods", "rules.yaml"
@@ -113,7 +113,7 @@ def read_rules(config_map: Object | None) -> tuple[Rule, ...]:
     try:
         documents, repeated = load_yaml_documents(text), repeated_keys(text.encode())
     except YamlError as error:
-        raise BadConfiguration(f"{_PLACE}: invalid YAML: {' '.join(str(error).split())}") from error
+        raise BadConfiguration(f"{_PLACE}: invalid YAML: {yaml_problem(error)}") from error
     if repeated:
         raise BadConfiguration(f"{_PLACE}: {repeated[0]}: keep one of them")
     if not documents:
