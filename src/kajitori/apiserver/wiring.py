@@ -99,6 +99,7 @@ log = logging.getLogger(__name__)
 
 _CSR = certificates.CERTIFICATE_SIGNING_REQUEST
 _CLAIM, _TEMPLATE = dynamic_resources.RESOURCE_CLAIM, dynamic_resources.RESOURCE_CLAIM_TEMPLATE
+_NODES = (core.NODE.group, core.NODE.plural)
 _SERVICES = core.SERVICE.group, core.SERVICE.plural
 CLUSTER_ISSUER = default_issuer(CLUSTER_DOMAIN)
 
@@ -334,7 +335,7 @@ def build(
             (_TEMPLATE.group, _TEMPLATE.plural): [TemplateHooks(objects)],
             _SERVICES: [*simulated_hooks.get(_SERVICES, ()), services],
             (definitions.CRD.group, definitions.CRD.plural): [custom],
-            (core.NODE.group, core.NODE.plural): [NodeRemovalHooks(authorizer)],
+            _NODES: [*simulated_hooks.get(_NODES, ()), NodeRemovalHooks(authorizer)],
             (_CSR.group, _CSR.plural): [SigningRequestHooks()],
             (_CSR.group, "podcertificaterequests"): [PodCertificateHooks(authorizer, clock)],
             (_CLAIM.group, "devicetaintrules"): [TaintRuleHooks(clock)],

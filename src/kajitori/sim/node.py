@@ -20,8 +20,10 @@ SHAPE = "kajitori.dev/simulated-shape"
 LEASE_NAMESPACE = "kube-node-lease"
 LEASE_DURATION_S = 40
 FAILURE = "kajitori.dev/simulated-failure"
-"""The annotation that makes a node fail until it is removed. Its value is one of FAILURES."""
+"""The annotation that makes a node fail until it is removed. Its value is one of FAILURES, in any case."""
 UNREACHABLE, NOT_READY = FAILURES = ("Unreachable", "NotReady")
+_SPELLINGS = {each.lower(): each for each in FAILURES} | {"not-ready": NOT_READY}
+"""The names of the taints are accepted too."""
 
 
 def lease_every_s(nodes: int) -> float:
@@ -74,8 +76,7 @@ def new_node(number: int, *, tainted: bool, shape: NodeShape | None = None) -> O
 
 def failure_of(node: Object) -> str:
     """One of FAILURES, or "" for a healthy node."""
-    found = annotations_of(node).get(FAILURE, "")
-    return found if found in FAILURES else ""
+    return _SPELLINGS.get(annotations_of(node).get(FAILURE, "").lower(), "")
 
 
 def failure_patch(failure: str | None) -> Object:

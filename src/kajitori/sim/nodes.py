@@ -254,7 +254,7 @@ class SimulatedNodes:
             self._pods.revisit(name)
             return
         failure, failed = (annotations_of(each).get(FAILURE) for each in (node, old or {"metadata": {}}))
-        if failure != failed and failure not in (None, *FAILURES):
+        if failure != failed and failure is not None and not failure_of(node):
             self._warn(node, "IgnoredAnnotation", f"{FAILURE}={failure} is ignored: use {' or '.join(FAILURES)}")
         is_resized = node.get("status", {}).get("capacity") != self._capacities[name]
         if is_resized or failure != failed or (failure_of(node) and changed_conditions(node, self._clock.now())):

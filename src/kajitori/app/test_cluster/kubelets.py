@@ -7,7 +7,7 @@ from typing import Any
 from kajitori.api.errors import BadRequest, Invalid, ServiceUnavailable
 from kajitori.api.field_errors import forbidden
 from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD, SERVICE
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import node_name
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import Objects
@@ -16,7 +16,7 @@ from kajitori.apiserver.streams.scripted_exec import Result
 from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.behaviour import KEY, NAME, NAMESPACE, Behaviour, behaviour_of, read_rules
 from kajitori.sim.load import LOAD, LOAD_MAX, cpu_under_load, load_of
-from kajitori.sim.node import UNREACHABLE, failure_of
+from kajitori.sim.node import FAILURE, FAILURES, UNREACHABLE, failure_of
 
 _PULLS = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying and failing to pull image"}
 _STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
@@ -45,12 +45,20 @@ class _LoadCheck(RestHooks):
             raise Invalid.of("", "Service", name_of(obj), [forbidden(f"metadata.annotations[{LOAD}]", why)])
 
 
+class _FailureCheck(RestHooks):
+    def settle(self, obj: Object, old: Object | None) -> None:
+        if FAILURE in annotations_of(obj) and not failure_of(obj):
+            why = f"must be {' or '.join(FAILURES)}; remove the annotation to recover the node"
+            raise Invalid.of("", "Node", name_of(obj), [forbidden(f"metadata.annotations[{FAILURE}]", why)])
+
+
 class SimulatedKubelets:
     def __init__(self, objects: Objects) -> None:
         self._objects = objects
 
     def hooks(self) -> Mapping[tuple[str, str], Sequence[RestHooks]]:
-        return {(CONFIG_MAP.group, CONFIG_MAP.plural): [_RuleCheck()], (SERVICE.group, SERVICE.plural): [_LoadCheck()]}
+        checks = ((CONFIG_MAP, _RuleCheck()), (SERVICE, _LoadCheck()), (NODE, _FailureCheck()))
+        return {(kind.group, kind.plural): [check] for kind, check in checks}
 
     def _behaviours(self, pods: Iterable[Object]) -> list[Behaviour]:
         rules = read_rules(self._objects.cached(CONFIG_MAP, NAME, NAMESPACE))
