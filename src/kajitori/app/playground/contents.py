@@ -10,6 +10,8 @@ from pathlib import Path
 
 import kajitori
 from kajitori.app.playground import substitutes
+from kajitori.upstream.release import MINOR
+from kajitori.upstream.schema_files import version_of
 
 Files = dict[str, bytes]
 
@@ -20,9 +22,14 @@ COPIED = {"PyYAML": "yaml", "tzdata": "tzdata"}
 
 _OWN_SHIPPED = re.compile(
     r"(__init__\.py|aliases|api|apiserver|client|configuration|controllers|course|dashboard(?!/static)|history|kit"
-    r"|network|scheduler|serving|shell|sim|storage(?!/etcd_api)|traffic|upstream|why"
+    r"|network|scheduler|serving|shell|sim|storage|traffic|upstream|why"
     r"|app/(test_cluster/)?__init__\.py|app/test_cluster/kubelets\.py|app/playground/(__init__|cluster|store|worker)\.py)(/|$)"
 )
+_OWN_LEFT_OUT = re.compile(
+    rf"upstream/(schemas/(?!{re.escape(version_of(MINOR))}/)|\w+\.preview\.json)"
+    r"|network/(dns|kernel|podnet|proxy|sync)/|storage/(etcd|sqlite|replica|copying|factory)"
+)
+"""The playground serves only the default Kubernetes version, from memory, and its nodes have no network."""
 _UNUSED = re.compile(
     r"\.(pyi|pxd|h|c|a|pc|bat|ini|typed|proto|lua)$|\.dist-info/|/(tests?|__pycache__)/|_tests\."
     r"|^numpy/(_pyinstaller|doc|f2py|fft|polynomial|random|testing|conftest)\b|lapack_lite"
@@ -35,7 +42,8 @@ _ABSENT_IMPORT = re.compile(rb"^\s*(?:from|import) ((?:%b)\b[\w.]*)" % "|".join(
 def own_files() -> Files:
     """Kajitori without the packages that need a machine, and the substitutes for its libraries."""
     package, folder = Path(kajitori.__file__).parent, Path(substitutes.__file__).parent
-    files = used({f"kajitori/{name}": path.read_bytes() for name, path in _below(package) if _OWN_SHIPPED.match(name)})
+    shipped = (each for each in _below(package) if _OWN_SHIPPED.match(each[0]) and not _OWN_LEFT_OUT.match(each[0]))
+    files = used({f"kajitori/{name}": path.read_bytes() for name, path in shipped})
     sources = b"\n".join(content for name, content in files.items() if name.endswith(".py"))
     for module in {each.decode() for each in _ABSENT_IMPORT.findall(sources)}:
         parts = module.split(".")
