@@ -62,13 +62,13 @@ async def test_a_lesson_does_not_start_where_it_could_do_harm(tmp_path):
             await learner.start("cluster")
 
 
-async def test_checks_report_a_teachers_mistakes_and_accept_full_width_input(tmp_path):
+async def test_checks_report_a_teachers_mistakes_and_accept_full_width_and_quotes(tmp_path):
     costly = "[1,2,3,4,5,6,7,8,9,10].all(a, " * 7 + "true" + ")" * 7
     expressions = ("pods.absent.spec.nodeName == ''", "size(nodes)", "nodes + 1 == 2", costly)
     checks = [*(CHECK | {"expression": each} for each in expressions), {"text": "Nodes", "input": "size(nodes)"}]
     async with learning(tmp_path, [read_lesson(Path("a.yaml"), lesson_text({"checks": checks}))]) as learner:
         await learner.start("a")
-        result = await learner.call("checkStep", lesson="a", inputs=["", "", "", "", "\u3000\uff13"])
+        result = await learner.call("checkStep", lesson="a", inputs=["", "", "", "", "\u3000'\uff13'"])
         assert result["met"] == [False, False, False, False, True] and not result["done"]
         for error, part in zip(result["errors"], ("not true or false", "no such overload", "cost limit"), strict=True):
             assert part in error

@@ -15,7 +15,7 @@ POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}}
 
 
 MISTAKES = {
-    "not YAML": "a: [",
+    "not YAML: line 4: did not find expected key": "---\na:\n  b: c\n d: e\n",
     "must be one YAML mapping": lesson_text() + "---\n" + lesson_text(),
     "may have 256 KiB": lesson_text(summary="x" * 300_000),
     "keep one of them": lesson_text() + "title: again\n",
@@ -61,7 +61,8 @@ def test_a_text_has_one_language_or_stands_for_all():
 def test_a_directory_adds_lessons_and_a_built_in_name_replaces_that_lesson(tmp_path):
     (tmp_path / "1.yaml").write_text(lesson_text(), "utf-8-sig")
     (tmp_path / "2.yml").write_text(lesson_text(name="pods"), "utf-8")
-    (tmp_path / "notes.txt").write_text("not a lesson")
+    for name in ("notes.txt", "README.md", "._1.yaml"):
+        (tmp_path / name).write_text("not a lesson")
     lessons = with_built_in(read_lessons(lesson_files([tmp_path])))
     assert [each.name for each in lessons] == [*(each.name for each in built_in()), "a"]
     assert lessons[1].title == {"": "A"}
@@ -71,15 +72,15 @@ def test_unusable_files_are_rejected_or_reported(tmp_path):
     with pytest.raises(BadConfiguration, match="has no lessons"):
         list(lesson_files([tmp_path]))
     (tmp_path / "a.yaml").write_text(lesson_text(), "shift_jis")
-    with pytest.raises(BadConfiguration, match="is not UTF-8"):
-        list(lesson_files([tmp_path]))
-    problems = []
-    assert len(read_lessons([(Path("1"), lesson_text()), (Path("2"), lesson_text()), (Path("3"), "")], problems)) == 1
+    with pytest.raises(BadConfiguration, match=r"not in UTF-8; it has '課題' in Shift_JIS.*: save it as UTF-8"):
+        read_lessons(lesson_files([tmp_path]))
+    problems, valid = [], lesson_text().encode()
+    assert len(read_lessons([(Path("1"), valid), (Path("2"), valid), (Path("3"), b"")], problems)) == 1
     assert "1 is also named 'a'" in problems[0] and problems[1].startswith("3: ")
 
 
 @pytest.mark.parametrize("page", ["writing-lessons.md", "ja/writing-lessons.md"])
 def test_the_manual_has_a_valid_example_and_names_every_variable(page):
     manual = (ROOT / "docs" / page).read_text("utf-8")
-    assert read_lesson(Path(page), manual.split("```yaml\n")[1].partition("```")[0]).name == "jobs"
+    assert read_lesson(Path("a.yaml"), manual.split("```yaml\n")[1].partition("```")[0]).name == "jobs"
     assert [name for name in VARIABLES if f"`{name}`" not in manual] == []

@@ -1,6 +1,7 @@
 """Every built-in lesson, played with its own solutions in virtual time. That on Raft is in `test_raft.py`."""
 
 import re
+from functools import partial
 
 import pytest
 
@@ -58,7 +59,7 @@ async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson, t
         memory = {}
         for number in range(len(lesson.steps)):
             memory = await play(learner, lesson, number, memory)
-        texts = " ".join(text["en"] for step in lesson.steps for text in step.texts.values())
+        texts = " ".join(text.get("en") or text[""] for step in lesson.steps for text in step.texts.values())
         for command in re.findall(r"`((?:kubectl|kajitori|curl) [^`]*)`", texts):
             if not re.search(r"\b[A-Z]{3,}\b| -w|^kubectl (rollout|logs)$", command):
                 assert "not available" not in (await learner.enter(command)).err, command
@@ -83,3 +84,24 @@ async def test_a_pod_that_is_created_again_has_another_address_as_the_lesson_say
             await learner.do("kubectl run web --image=web:1", wait_s=2)
             addresses.add(await learner.do("kubectl get pod web -o jsonpath={.status.podIP}; kubectl delete pod web"))
         assert len(addresses) == 6
+
+
+async def test_a_corrected_key_counts_only_when_the_pods_respond_with_its_value(tmp_path):
+    async with learning(tmp_path) as learner:
+        await learner.start("configmaps")
+        check = partial(learner.call, "checkStep", lesson="configmaps", step=0, memory={}, inputs=[])
+        await learner.do("kubectl create configmap settings --from-literal=greeting=Hi", wait_s=20)
+        await learner.do("""kubectl patch configmap settings -p '{"data": {"GREETING": "Hi"}}'""")
+        assert (await learner.do("curl web")).startswith("$(GREETING)")
+        assert (await check())["met"] == [True, False]
+        await learner.do("kubectl rollout restart deployment/web", wait_s=20)
+        assert (await check())["done"]
+
+
+async def test_a_node_failure_may_be_written_in_any_case_and_an_unknown_one_is_rejected(tmp_path):
+    async with learning(tmp_path) as learner:
+        annotate = "kubectl annotate node simulated-{} kajitori.dev/simulated-failure={}".format
+        assert "must be Unreachable or NotReady" in (await learner.enter(annotate(3, "down"))).err
+        await learner.do(f"{annotate(1, 'unreachable')}; {annotate(2, 'not-ready')}")
+        ready = await learner.do("""kubectl get nodes -o jsonpath='{..conditions[?(@.type=="Ready")].status}'""")
+        assert ready == "Unknown False True"

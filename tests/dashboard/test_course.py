@@ -1,5 +1,6 @@
 """The lesson panel in Chromium. `tests/course` plays all lessons without a browser."""
 
+import re
 import subprocess
 import sys
 
@@ -18,6 +19,7 @@ CONTRAST = ("color-contrast", "link-in-text-block")
 @pytest.fixture(scope="module")
 def shared_page(browser, cluster, tmp_path_factory):
     step = {"title": MARKUP, "task": {"ja": f"**{MARKUP}** [a](javascript:alert(1))\n\n```\n{MARKUP}\n```"}}
+    step["explanation"] = "前の行と\n次の行\n2. two\n3. three"
     file = tmp_path_factory.mktemp("lessons") / "mine.yaml"
     file.write_text(lesson_text(step, {"text": f"`{MARKUP}`"}, title=f"Mine {MARKUP}", summary=MARKUP), "utf-8")
     with dashboard(cluster.kubeconfig, f"--lessons={file.parent}") as served, signed_in(browser, served) as page:
@@ -54,6 +56,30 @@ def test_a_lesson_stays_beside_every_page_and_survives_a_reload(page):
         press(page, "Light theme", "header.top")
 
 
+def test_the_outcome_leaves_the_requests_in_view_on_a_low_screen(page):
+    size = page.viewport_size
+    page.set_viewport_size({"width": 1280, "height": 640})
+    try:
+        panel = Panel(page)
+        panel.show("Services")
+        page.get_by_role("button", name=re.compile("Start (again|the lesson)")).click()
+        shows(page, "Unknown host", within=".traffic")
+        panel.run_solution()
+        panel.until_done()
+        expect(page.locator(".traffic .bars li.ok")).to_have_count(3)
+        expect(page.locator(".traffic .bars")).to_be_in_viewport(ratio=0.99)
+        expect(page.get_by_role("button", name="Next step")).to_be_in_viewport(ratio=0.99)
+    finally:
+        page.set_viewport_size(size)
+
+
+def test_a_link_to_a_lesson_works_with_its_earlier_name_and_reports_an_unknown_one(page):
+    visit(page, "/?lesson=rollout")
+    shows(page, "4. Deployments", within=".course")
+    visit(page, "/?lesson=nothing")
+    shows(page, "There is no lesson “nothing”", within=".course")
+
+
 def test_the_slider_sets_the_load_and_a_deleted_lesson_offers_a_new_start(page, cluster):
     panel = Panel(page)
     panel.start("Scaling")
@@ -72,6 +98,9 @@ def test_a_teachers_text_stays_text(page):
     shows(page, MARKUP, "[a](javascript:alert(1))", within=".task")
     expect(page.locator("[data-markup], .task a")).to_have_count(0)
     expect(page.locator(".task .prose")).to_have_attribute("lang", "ja")
+    expect(page.locator(".course .prose").first.locator("p, ol[start='2'] li")).to_have_text(
+        ["前の行と次の行", "two", "three"]
+    )
     Panel(page).press("All lessons")
     expect(page.locator(".lessons li")).to_have_count(13)
     assert accessibility_faults(page) == []

@@ -2,6 +2,7 @@
 one tab, and only the last ones load it again."""
 
 import base64
+import gzip
 import subprocess
 import sys
 import zlib
@@ -13,8 +14,12 @@ import pytest
 import yaml
 from playwright.sync_api import expect
 
+from kajitori.app.playground.contents import own_files
+from kajitori.upstream.release import MINOR
+from kajitori.upstream.schema_files import version_of
 from tests.support.dashboard import MARKUP, accessibility_faults, deployment, follow, press, shows, watched
 from tests.support.lessons import lesson_text
+from tools.harness.cluster import ROOT
 from tools.harness.course import Panel
 from tools.harness.dashboard import Terminal
 from tools.harness.playground import exported_site, new_tab, until_ready
@@ -88,6 +93,12 @@ def test_the_start_shows_progress_and_downloads_at_most_15_mb(started, site):
     assert all(path.startswith("/courses/kubernetes%20101/") for path in sent)
     licences = (site.directory / "licenses.txt").read_text().lower()
     assert [name for name in ("pyodide", "numpy", "apsw", "pyyaml", "tzdata", "re2js") if name not in licences] == []
+
+
+def test_the_whole_site_has_at_most_15_mb_compressed_and_one_kubernetes_version(site):
+    files = [each.read_bytes() for each in site.directory.rglob("*") if each.is_file()]
+    assert sum(min(len(each), len(gzip.compress(each, 1))) for each in files) <= 15e6
+    assert {name.split("/")[3] for name in own_files() if "/upstream/schemas/" in name} == {version_of(MINOR)}
 
 
 def test_the_command_serves_the_exported_files_and_no_others(site):
@@ -205,12 +216,17 @@ def test_a_lesson_survives_a_reload_and_one_beside_the_site_runs_a_scoring_funct
     scoring = {"start": "while True:\n    pass", "solution": "def score(pod, node): return int(node.name[-1])"}
     (site.directory / "lessons/mine.yaml").write_text(lesson_text({"scoring": scoring}, check, title="Mine"), "utf-8")
     (site.directory / "lessons/wrong.yaml").write_text(lesson_text(name="b", page="x"), "utf-8")
-    (site.directory / "lessons/index.txt").write_text("mine.yaml\r\nwrong.yaml\nabsent.yaml\n")
+    markdown = (ROOT / "examples/lessons/cronjobs.md").read_text("utf-8").replace("on a schedule", "定期実行")
+    for name, encoding in (("wide", "utf-16"), ("legacy", "shift_jis")):
+        (site.directory / f"lessons/{name}.md").write_text(markdown, encoding, newline="\r\n")
+    appended = "wide.md\r\nlegacy.md\r\n".encode("utf-16-le")  # as by Windows PowerShell
+    (site.directory / "lessons/index.txt").write_bytes(b"mine.yaml\r\nwrong.yaml\nabsent.yaml\n" + appended)
     page.reload()
     until_ready(page)
     shows(page, "Make a node fit", within=".course")
     panel.press("All lessons")
     shows(page, "lessons/wrong.yaml: page: 'x'", "lessons/absent.yaml: HTTP 404", within=".course")
+    shows(page, "Run a task 定期実行", "lessons/legacy.md: line 8: the file is not in UTF-8", within=".course")
     panel.start("Mine")
     panel.press("Install in the scheduler")
     shows(page, "endless loop", within=".scoring")
@@ -221,6 +237,15 @@ def test_a_lesson_survives_a_reload_and_one_beside_the_site_runs_a_scoring_funct
     panel.until_done()
     expect(page.locator(".scoring tbody td")).to_have_text(["…mine", "1", "2", "3"])
     assert accessibility_faults(page) == []
+
+    # A call that never returns freezes the worker.
+    page.locator(".scoring .cm-content").fill("import itertools\nsum(itertools.count())")
+    panel.press("Install in the scheduler")
+    with page.expect_navigation():
+        press(page, "Restart the cluster", ".outage")
+    until_ready(page)
+    expect(page.locator(".scoring .cm-content")).to_contain_text("itertools.count()")
+    assert "Running" in terminal.run("kubectl get pod mine")
     panel.press("All lessons")
     panel.press("Clean up")
     expect(page.get_by_label("Namespace", exact=True)).to_have_value("")

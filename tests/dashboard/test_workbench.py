@@ -61,8 +61,11 @@ def test_the_keys_of_a_shell(terminal):
     expect(terminal.prompt).to_have_value("")
     terminal.start("echo begun; sleep 600; echo never")
     expect(terminal.output.locator(".stdout").last).to_have_text("begun")
+    terminal.start("echo early")
+    expect(terminal.output.locator(".stderr")).to_contain_text("A command is still running")
+    expect(terminal.prompt).to_have_value("echo early")
     terminal.prompt.press("Control+c")
-    expect(terminal.output.locator(".stderr")).to_have_text("^C")
+    expect(terminal.output.locator(".stderr").last).to_contain_text("^C")
     assert terminal.run("echo after") == "after\n"
 
 
@@ -76,6 +79,11 @@ def test_the_enter_that_confirms_japanese_input_runs_nothing(terminal, own_page)
     assert terminal.output.inner_text() == ""
     terminal.prompt.press("Enter")
     expect(terminal.output.locator(".stdout")).to_have_text("舵取り")
+
+
+def test_a_failed_command_names_a_character_that_only_looks_like_ascii(terminal):
+    assert 'the character "\u2013"' in terminal.run("kubectl get pods \u2013o wide")
+    assert terminal.run("echo \u2013o") == "\u2013o\n"
 
 
 def test_the_editor_and_the_terminal_share_files_which_survive_a_reload(terminal, own_page):

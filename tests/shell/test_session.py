@@ -77,6 +77,10 @@ async def test_what_is_not_implemented_is_rejected_by_name(text, named):
     assert found.code and not found.out
 
 
+async def test_a_familiar_program_that_is_missing_names_its_substitute():
+    assert "not available here; press Editor" in (await run(shell(), "vim a.yaml")).err
+
+
 def test_open_constructs_ask_for_another_line():
     assert not any(map(is_complete, ("echo 'a", 'echo "a', "echo a \\", "ls |", "ls &&\n", "cat <<E", "cat <<E\na")))
     assert all(map(is_complete, ("", "ls", "cat <<E\na\nE", "echo $a")))

@@ -5,11 +5,13 @@ from functools import cache
 from pathlib import Path
 
 from kajitori.configuration.section import BadConfiguration, read_file
+from kajitori.course import markdown
 from kajitori.course.lesson import Lesson, parse_lesson, read_lesson
+from kajitori.kit import encodings
 
 BUILT_IN = Path(__file__).with_name("lessons")
 LESSONS_MAX = 100
-_SUFFIXES = (".yaml", ".yml")
+_SUFFIXES = (".yaml", ".yml", *markdown.SUFFIXES)
 
 
 @cache
@@ -22,25 +24,34 @@ def with_built_in(own: Sequence[Lesson]) -> list[Lesson]:
     return list({each.name: each for each in (*built_in(), *own)}.values())
 
 
-def lesson_files(paths: Iterable[Path]) -> Iterator[tuple[Path, str]]:
-    """Each file with its text; those of a directory by name. Raises BadConfiguration."""
+def lesson_files(paths: Iterable[Path]) -> Iterator[tuple[Path, bytes]]:
+    """Each file with its content; those of a directory by name. Raises BadConfiguration."""
     for path in paths:
-        files = sorted(each for each in path.iterdir() if each.suffix in _SUFFIXES) if path.is_dir() else [path]
+        files = sorted(filter(_is_lesson, path.iterdir())) if path.is_dir() else [path]
         if not files:
-            raise BadConfiguration(f"{path}: has no lessons: their file names must end with {' or '.join(_SUFFIXES)}")
+            raise BadConfiguration(f"{path}: has no lessons: their file names must end with {', '.join(_SUFFIXES)}")
         for file in files:
-            try:
-                yield file, read_file(file).decode("utf-8-sig")
-            except UnicodeDecodeError:
-                raise BadConfiguration(f"{file}: is not UTF-8: save it in that encoding") from None
+            yield file, read_file(file)
 
 
-def read_lessons(files: Iterable[tuple[Path, str]], problems: list[str] | None = None) -> list[Lesson]:
+def _is_lesson(file: Path) -> bool:
+    """macOS leaves hidden `._NAME` files on other systems' disks."""
+    return file.suffix.lower() in _SUFFIXES and file.name[0] != "." and file.name.split(".")[0].upper() != "README"
+
+
+def _decoded(file: Path, content: bytes) -> str:
+    if codec := encodings.detected(content):
+        return encodings.decoded(content, codec)
+    line, reason = encodings.readings(content)
+    raise BadConfiguration(f"{file}: line {line}: {reason}: save it as UTF-8")
+
+
+def read_lessons(files: Iterable[tuple[Path, bytes]], problems: list[str] | None = None) -> list[Lesson]:
     """Raises BadConfiguration, or with `problems` adds the messages there and leaves those files out."""
     found: dict[str, Lesson] = {}
-    for file, text in files:
+    for file, content in files:
         try:
-            lesson = read_lesson(file, text)
+            lesson = read_lesson(file, _decoded(file, content))
             if other := found.get(lesson.name):
                 raise BadConfiguration(f"{file}: name: {other.file} is also named {lesson.name!r}: rename one of them")
             if len(found) == LESSONS_MAX:

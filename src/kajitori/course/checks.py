@@ -28,7 +28,8 @@ _ABSENT = ("no such key", "index out of bounds")
 async def check_step(client: Client, lesson: Lesson, step: Step, remembered: object, inputs: Sequence[str]) -> Object:
     """`inputs` has the learner's text for each check. The result has `remembered` for the next step.
     Raises StatusError, Disconnected and WhyError."""
-    variables = await _variables(client, lesson.namespace, step.expressions()) | {"remembered": remembered}
+    expressions = (each for _, each in step.placed_expressions())
+    variables = await _variables(client, lesson.namespace, expressions) | {"remembered": remembered}
     results = []
     for number, check in enumerate(step.checks):
         if check.url:
@@ -61,8 +62,8 @@ def _result(check: Check, variables: Object, entered: str) -> Object:
 
 
 def _normal(text: str) -> str:
-    """A Japanese input method may produce full-width letters and digits."""
-    return unicodedata.normalize("NFKC", text).strip().casefold()
+    """A Japanese input method may produce full-width letters and digits, and YAML shows some values in quotes."""
+    return unicodedata.normalize("NFKC", text).strip().strip("\"'").casefold()
 
 
 async def _variables(client: Client, namespace: str, expressions: Iterable[Expression]) -> dict[str, Any]:

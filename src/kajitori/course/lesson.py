@@ -1,4 +1,4 @@
-"""Reads a lesson from its YAML file. `docs/writing-lessons.md` describes the format."""
+"""Reads a lesson from its YAML or Markdown file. `docs/writing-lessons.md` describes the format."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -8,9 +8,10 @@ from pathlib import Path
 from kajitori.api.cel.errors import CompileError
 from kajitori.api.manifests import objects_in
 from kajitori.api.meta import Object
-from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys
+from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys, yaml_problem
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.course.expressions import Expression, Template
+from kajitori.course.markdown import SUFFIXES, YAML_ADVICE, MarkdownLesson
 from kajitori.sim.behaviour import rule_of
 from kajitori.why.explanation import WhyError
 from kajitori.why.http_request import HttpRequest
@@ -49,10 +50,11 @@ class Step:
     scoring: Mapping[str, str]
     """Python text for the playground: the `start` of a scoring function, and its `solution`. Empty for other steps."""
 
-    def expressions(self) -> Iterator[Expression]:
-        yield from (check.expression for check in self.checks)
-        yield from self.solution.expressions.values()
-        yield from filter(None, [self.remember])
+    def placed_expressions(self) -> Iterator[tuple[str, Expression]]:
+        yield from ((f"checks[{number}]", check.expression) for number, check in enumerate(self.checks))
+        yield from (("solution", each) for each in self.solution.expressions.values())
+        if self.remember:
+            yield "remember", self.remember
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,18 +76,31 @@ class Lesson:
 
 
 def read_lesson(file: Path, text: str) -> Lesson:
-    """`file` is only named in errors. Raises BadConfiguration."""
+    """`file` gives the format, and is named in errors. Raises BadConfiguration."""
+    if len(text.encode()) > BYTES_MAX:
+        raise BadConfiguration(f"{file}: a lesson may have {BYTES_MAX >> 10} KiB: split it")
+    if file.suffix.lower() in SUFFIXES:
+        markdown = MarkdownLesson(file, text)
+        try:
+            return _compiled(_lesson(file, {"apiVersion": API_VERSION, "kind": "Lesson"} | markdown.fields))
+        except BadConfiguration as error:
+            raise markdown.located(error) from None
     lesson = parse_lesson(file, text)
     if repeated := repeated_keys(text.encode()):
         raise BadConfiguration(f"{file}: {repeated[0]}: keep one of them")
+    return _compiled(lesson)
+
+
+def _compiled(lesson: Lesson) -> Lesson:
     for number, step in enumerate(lesson.steps):
-        for expression in step.expressions():
-            place = f"{file}: steps[{number}]"
+        with_url = [each.expression for each in step.checks if each.url]
+        for name, expression in step.placed_expressions():
+            place = f"{lesson.file}: steps[{number}].{name}"
             try:
                 uses = expression.program.uses
             except CompileError as error:
                 raise BadConfiguration(f"{place}: {expression.source!r}: {str(error).splitlines()[0]}") from None
-            if "responses" in uses and all(each.expression is not expression or not each.url for each in step.checks):
+            if "responses" in uses and all(each is not expression for each in with_url):
                 raise BadConfiguration(f"{place}: only a check with a `url` can use `responses`")
             if "remembered" in uses and not any(each.remember for each in lesson.steps[:number]):
                 raise BadConfiguration(f"{place}: `remembered` needs an earlier step with `remember`")
@@ -95,20 +110,23 @@ def read_lesson(file: Path, text: str) -> Lesson:
 
 
 def parse_lesson(file: Path, text: str) -> Lesson:
-    """Without the slow checks of `read_lesson`. Raises BadConfiguration."""
-    if len(text.encode()) > BYTES_MAX:
-        raise BadConfiguration(f"{file}: a lesson may have {BYTES_MAX >> 10} KiB: split it")
+    """A lesson in YAML, without the slow checks of `read_lesson`. Raises BadConfiguration."""
     try:
         documents = load_yaml_documents(text)
     except YamlError as error:
-        raise BadConfiguration(f"{file}: not YAML: {' '.join(str(error).split())}") from error
+        raise BadConfiguration(f"{file}: not YAML: {yaml_problem(error)}: {YAML_ADVICE}") from error
     if len(documents) != 1 or not isinstance(documents[0], dict):
         raise BadConfiguration(f"{file}: must be one YAML mapping: begin it with `apiVersion: {API_VERSION}`")
+    return _lesson(file, documents[0])
+
+
+def _lesson(file: Path, fields: Object) -> Lesson:
     group, _, version = API_VERSION.partition("/")
-    top = Section(file, "", documents[0]).of_kind("Lesson", group, [version])
+    top = Section(file, "", fields).of_kind("Lesson", group, [version])
     top.only("apiVersion", "kind", "name", "title", "summary", "page", "requires", "setup", "pods", "steps")
     if not _NAME(name := top.text("name", required=True)):
-        raise top.error("name", f"{name!r}: must have 1 to 50 lower-case letters, digits and inner hyphens")
+        rule = "must have 1 to 50 lower-case letters, digits and inner hyphens"
+        raise top.error("name", f"{name!r}: {rule}: write, for example, `name: my-lesson`")
     steps, requires = tuple(map(_step, top.sections("steps"))), top.section("requires").only("nodes", "etcd")
     if not 1 <= len(steps) <= STEPS_MAX:
         raise top.error("steps", f"must have 1 to {STEPS_MAX} steps")

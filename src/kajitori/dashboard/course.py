@@ -48,7 +48,7 @@ class Course:
             "setLoad": _set_load,
         }
 
-    def replace_own(self, files: Iterable[tuple[Path, str]]) -> list[str]:
+    def replace_own(self, files: Iterable[tuple[Path, bytes]]) -> list[str]:
         """For a site, whose learners should still get the other lessons if one is invalid. Returns the errors."""
         problems: list[str] = []
         self._own = read_lessons(files, problems)

@@ -22,6 +22,12 @@ from kajitori.shell.read_only import ReadOnly
 from kajitori.shell.syntax import Command, Pipeline, Word, parse
 
 FILES_MAX = 200
+_FIXES = {
+    **dict.fromkeys(("vi", "vim", "nano", "emacs", "code"), "press Editor, below the terminal"),
+    "watch": "`kubectl get` has the flag -w",
+    "sudo": "enter the command without it",
+    "$": "it stands for the prompt, so enter the command without it",
+}
 _Write = Callable[[str], None]
 logger = logging.getLogger(__name__)
 
@@ -111,7 +117,8 @@ class Shell:
             for operator, target in command.redirections:
                 call = self._redirected(call, operator, target)
             if (program := self.context.programs.get(name)) is None:
-                raise Failure(f"sh: {name}: this command is not available here; `help` lists those that are", 127)
+                fix = _FIXES.get(name, "`help` lists those that are")
+                raise Failure(f"sh: {name}: this command is not available here; {fix}", 127)
             return await program.run(call)
         except BrokenPipe:
             return 141

@@ -85,7 +85,8 @@ type OfService = { namespace: string; service: string };
 export interface CourseCalls {
   lessons: [Nothing, LessonSummary[]];
   /** Only the playground has it. It returns the errors of invalid lessons. */
-  siteLessons: [{ names: string[]; texts: string[] }, string[]];
+  /** Each character of `contents` is one byte. */
+  siteLessons: [{ names: string[]; contents: string[] }, string[]];
   lesson: [{ lesson: string }, Lesson];
   startLesson: [{ lesson: string }, string];
   endLesson: [Nothing, unknown];

@@ -15,6 +15,13 @@ import { Line } from "./prose";
 import { useSiteLessons } from "./site-lessons";
 
 const LABEL = "kajitori.dev/lesson";
+/** Links to the lessons of earlier releases keep working. */
+const RENAMED = new Map([
+  ["healing", "replicasets"],
+  ["node", "replicasets"],
+  ["rollout", "deployments"],
+  ["config", "configmaps"],
+]);
 
 function show(name: string): void {
   shown.value = name;
@@ -28,8 +35,11 @@ export default function Panel() {
   return (
     <Await result={useCall("lessons", problems && {})}>
       {(items) => {
-        const place = items.findIndex((each) => each.name === shown.value);
+        const names = items.map((each) => each.name);
+        const name = names.includes(shown.value) ? shown.value : (RENAMED.get(shown.value) ?? shown.value);
+        const place = names.indexOf(name);
         const lesson = items[place];
+        const unknown = name ? [t(`There is no lesson “${name}”.`, `レッスン「${name}」は見つかりません。`)] : [];
         return (
           <>
             <header>
@@ -45,7 +55,7 @@ export default function Panel() {
             {lesson ? (
               <LessonView key={lesson.name} name={lesson.name} next={items[place + 1]} />
             ) : (
-              <List items={items} problems={problems ?? []} />
+              <List items={items} problems={[...unknown, ...(problems ?? [])]} />
             )}
           </>
         );

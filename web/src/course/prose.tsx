@@ -1,5 +1,5 @@
 /** A lesson's text. Paragraphs, lists, code and bold are recognized; everything else, also HTML, stays text. */
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, Fragment } from "preact";
 import type { LessonText } from "../api/course-types";
 import { language } from "../lib/preferences";
 
@@ -20,15 +20,20 @@ function inline(text: string): ComponentChildren {
   });
 }
 
+const ITEM = /^(?:[-*+]|\d{1,3}[.)]) /m;
+/** A browser would show the end of a line as a space, which Japanese does not have between words. */
+const WRAPPED = /(?<=[\u3000-\u9fff\uff00-\uffef])\n *(?=[\u3000-\u9fff\uff00-\uffef])/g;
+
+/** Text without empty lines: a paragraph, a list, or the one and then the other. */
 function paragraph(text: string, key: string): ComponentChildren {
-  if (!text.startsWith("- ")) return <p key={key}>{inline(text)}</p>;
-  const items = text.slice(2).split("\n- ");
+  const [lead = "", ...items] = text.replace(WRAPPED, "").split(ITEM);
+  const start = Number.parseInt(text.match(ITEM)?.[0] ?? "", 10);
+  const listed = items.map((item, place) => <li key={place}>{inline(item.trim())}</li>);
   return (
-    <ul key={key}>
-      {items.map((item, place) => (
-        <li key={place}>{inline(item)}</li>
-      ))}
-    </ul>
+    <Fragment key={key}>
+      {lead && <p>{inline(lead.trim())}</p>}
+      {items.length > 0 && (Number.isNaN(start) ? <ul>{listed}</ul> : <ol start={start}>{listed}</ol>)}
+    </Fragment>
   );
 }
 

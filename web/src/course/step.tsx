@@ -37,6 +37,10 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
     // The button that led here is gone, and the keyboard's position with it.
     if (document.activeElement === document.body) heading.current?.focus();
   }, []);
+  useEffect(() => {
+    const body = heading.current?.parentElement;
+    return isDone && place === current && body ? keepInView(body, body.querySelector(".widget")) : undefined;
+  }, [isDone, place, current]);
   return (
     <>
       <Scroller class="course-body" label={`${t("Step", "ステップ")} ${place + 1}`}>
@@ -91,6 +95,20 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
       </div>
     </>
   );
+}
+
+/** The outcome takes its height from the step, in which a widget may still grow. Ends when the learner uses the step. */
+function keepInView(body: HTMLElement, widget: Element | null): () => void {
+  const observer = new ResizeObserver(() => widget?.scrollIntoView({ block: "nearest" }));
+  if (widget) observer.observe(widget);
+  const listening = new AbortController();
+  const end = () => {
+    observer.disconnect();
+    listening.abort();
+  };
+  for (const name of ["wheel", "pointerdown", "keydown"])
+    body.addEventListener(name, end, { passive: true, signal: listening.signal });
+  return end;
 }
 
 function Check(props: { check: LessonStep["checks"][0]; isMet: boolean; input: string; onInput?(text: string): void }) {

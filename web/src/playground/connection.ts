@@ -1,5 +1,5 @@
 /** Starts the worker, and carries the page's requests to it. */
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import { type LiveHandlers, Rejected, type Transport } from "../api/transport";
 import { BASE } from "../lib/site";
 import { forgetStored } from "../lib/storage";
@@ -11,9 +11,15 @@ declare const trustedTypes:
   | undefined;
 
 const DATABASE = `kajitori:${BASE}`;
+const PING_MS = 1000;
+const MISSED_MAX = 5;
 
 /** The sum of the worker's messages about itself. */
 export const state = signal<FromWorker>({ stage: "download", share: 0 });
+/** Pings since the worker's last message. A time would also run out while the computer sleeps. */
+const missed = signal(0);
+/** Nothing can interrupt a call of a built-in function, such as `sum(itertools.count())` in a scoring function. */
+export const isFrozen = computed(() => missed.value > MISSED_MAX);
 
 const receivers = new Map<number, (message: FromWorker) => void>();
 let worker: Worker | undefined;
@@ -23,6 +29,8 @@ let lastId = 0;
 const send = (message: ToWorker) => worker?.postMessage(message);
 
 function receive(message: FromWorker): void {
+  missed.value = 0;
+  if (message.pong) return;
   if (message.id) receivers.get(message.id)?.(message);
   else if (message.live) live?.onMessage(message.live);
   else state.value = { ...state.value, ...message };
@@ -41,6 +49,17 @@ export function startWorker(): void {
   worker.onmessage = ({ data }: MessageEvent<FromWorker[]>) => data.forEach(receive);
   worker.onerror = (event) => receive({ failed: event.message ?? `${manifest.static}/worker.js did not load` });
   send({ op: "start", manifest, database: DATABASE });
+  setInterval(() => {
+    if (!state.value.ready) return;
+    missed.value++;
+    send({ op: "ping" });
+  }, PING_MS);
+}
+
+/** The cluster continues from its saved state, which does not include a scoring function. */
+export function restart(): void {
+  worker?.terminate();
+  location.reload();
 }
 
 /** Deletes the cluster, the files and the progress of the lessons, and loads the page again. */

@@ -13,6 +13,7 @@ export interface Manifest {
 export type ToWorker =
   | { op: "start"; manifest: Manifest; database: string }
   | { op: "call" | "stream"; id: number; name: string; params: object }
+  | { op: "ping" }
   | { op: "abort"; id: number }
   | { op: "live"; text: string };
 
@@ -28,6 +29,8 @@ export interface FromWorker {
   displaced?: true;
   /** Why the cluster is no longer saved. */
   unsaved?: string;
+  /** The response to a ping. */
+  pong?: true;
   live?: string;
   id?: number;
   item?: unknown;

@@ -6,7 +6,7 @@ import { setTransport } from "../api/http";
 import { App } from "../app";
 import { ICON } from "../lib/site";
 import { t } from "../lib/text";
-import { startWorker, state, transport } from "./connection";
+import { isFrozen, restart, startWorker, state, transport } from "./connection";
 import { ResetButton } from "./reset";
 import { SharedManifest } from "./sharing";
 
@@ -37,6 +37,7 @@ function Playground() {
             <small lang="en">{unsaved}</small>
           </p>
         )}
+        {isFrozen.value && <Frozen />}
         <SharedManifest />
       </App>
     );
@@ -80,6 +81,21 @@ function Progress() {
         <ResetButton />
       </div>
     </>
+  );
+}
+
+function Frozen() {
+  return (
+    <p class="outage" role="alert">
+      <strong>{t("The cluster is not responding.", "クラスターが応答していません。")}</strong>
+      {t(
+        "A scoring function that never returns causes this. A restart uninstalls it, and keeps the saved objects and your code.",
+        "スコア関数の処理が終わらないと、この状態になります。再起動すると関数は解除されますが、保存済みのオブジェクトと入力したコードは残ります。",
+      )}
+      <button type="button" onClick={restart}>
+        {t("Restart the cluster", "クラスターを再起動")}
+      </button>
+    </p>
   );
 }
 

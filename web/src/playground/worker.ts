@@ -88,6 +88,8 @@ addEventListener("error", (event) => end({ failed: event.message }));
 addEventListener("message", ({ data }: MessageEvent<ToWorker>) => {
   if (data.op === "start") {
     start(data.manifest, data.database).catch((error) => end({ failed: String(error) }));
+  } else if (data.op === "ping") {
+    send({ pong: true });
   } else {
     // Half of a surrogate pair, as from a cut emoji, is not valid in JSON for Python.
     cluster?.receive(

@@ -48,7 +48,10 @@ export function Prompt({ session, input }: { session: Session; input: RefObject<
   function enter(box: HTMLTextAreaElement): boolean {
     const text = box.value;
     if (!isComplete(text)) return false;
-    if (session.running.value) return true;
+    if (session.running.value) {
+      if (text.trim()) session.noteBusy();
+      return true;
+    }
     browsing.steps = 0;
     box.value = "";
     void session.run(text.replace(/\n+$/, ""));

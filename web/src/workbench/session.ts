@@ -15,6 +15,8 @@ const ENTRIES_MAX = 500;
 const PIECE_CHARACTERS = 4000;
 const HISTORY_MAX = 200;
 const HISTORY_ENTRY_MAX = 5000;
+/** What an input method or a word processor puts in place of spaces, hyphens, quotes and letters. */
+const LOOKALIKE = /[\u00a0\u2010-\u2015\u2018-\u201d\u2212\u3000\uff01-\uff5e]|(?<= )\u30fc/;
 
 export const history = stored<string[]>(
   "history",
@@ -61,6 +63,7 @@ export class Session {
       for await (const message of stream<Message>("shell", params, abort.signal)) {
         this.receive(message);
         hasEnded = message.exit !== undefined;
+        if (message.exit) this.noteLookalike(text);
       }
       if (!hasEnded) throw new Error(t("the connection was lost", "接続が切れました"));
     } catch (error) {
@@ -82,6 +85,25 @@ export class Session {
 
   clear(): void {
     this.entries.value = [];
+  }
+
+  /** For Enter while a command runs. The text stays on the prompt. */
+  noteBusy(): void {
+    const note = t(
+      "[A command is still running. Ctrl-C stops it.]\n",
+      "[前のコマンドを実行中です。Ctrl-Cで停止できます。]\n",
+    );
+    if (!this.entries.value.at(-1)?.text.endsWith(note)) this.print("stderr", note);
+  }
+
+  private noteLookalike(text: string): void {
+    const found = text.match(LOOKALIKE)?.[0];
+    if (!found) return;
+    const note = t(
+      `[The command has the character "${found}", which is not ASCII. Type it again without an input method.]\n`,
+      `[コマンドに全角などの文字「${found}」が含まれています。半角で入力し直してください。]\n`,
+    );
+    this.print("stderr", note);
   }
 
   private receive({ stdout, stderr, files = {}, namespace }: Message): void {

@@ -5,6 +5,7 @@
     static-HASH/      the dashboard and Kajitori
     lessons/          a teacher's lessons, and `index.txt` with their file names
     licenses.txt
+    .nojekyll         keeps GitHub Pages from turning lessons in Markdown into HTML
 
 A plain file server compresses nothing and knows few media types, so the large files are gzip named `.bin`.
 """
@@ -81,12 +82,12 @@ def _check_destination(directory: Path) -> None:
 
 def _lessons(paths: Sequence[Path]) -> Files:
     try:
-        texts = dict(lesson_files(paths))
-        files = {f"{each.name}.yaml": texts[each.file] for each in read_lessons(texts.items())}
+        given = dict(lesson_files(paths))
+        files = {each.name + each.file.suffix: given[each.file] for each in read_lessons(given.items())}
     except BadConfiguration as error:
         raise CommandError(str(error)) from error
     index = "".join(f"{line}\n" for line in ("# The lessons in this directory, one file name on each line.", *files))
-    return {f"lessons/{name}": text.encode() for name, text in files.items()} | {LESSON_INDEX: index.encode()}
+    return {f"lessons/{name}": content for name, content in files.items()} | {LESSON_INDEX: index.encode()}
 
 
 def site(lessons: Sequence[Path] = ()) -> Files:
@@ -121,7 +122,7 @@ def site(lessons: Sequence[Path] = ()) -> Files:
     page = _template("index.html").format(
         manifest=html.escape(orjson.dumps(manifest).decode()), policy="; ".join(POLICY), static=static_folder
     )
-    return files | taught | {"licenses.txt": _licences(licences), "index.html": page.encode()}
+    return files | taught | {".nojekyll": b"", "licenses.txt": _licences(licences), "index.html": page.encode()}
 
 
 def _template(name: str) -> str:

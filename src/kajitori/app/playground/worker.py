@@ -126,7 +126,8 @@ class Worker:
             place = {"context": CONTEXT, "kubeconfig": "", "as": "", "server": "", "namespace": "default"}
             return place | await identity(self._cluster) | {"readOnly": False}
         if name == "siteLessons":
-            return self._course.replace_own(zip(map(Path, params.texts("names")), params.texts("texts"), strict=True))
+            contents = (each.encode("latin-1") for each in params.texts("contents"))
+            return self._course.replace_own(zip(map(Path, params.texts("names")), contents, strict=True))
         return await self._backend.call(name, params)
 
     def _stream(self, name: str, params: Params) -> AsyncGenerator[Object]:

@@ -43,15 +43,23 @@ steps:
     en: Create the ConfigMap `settings` with the key `GREETING` and a greeting of your choice.
     ja: キー`GREETING`に好きな挨拶を設定して、ConfigMap `settings`を作成しましょう。
   hint:
-    en: "`kubectl create configmap NAME` takes `--from-literal=KEY=VALUE`. The kubelet tries again within ten seconds."
-    ja: "`kubectl create configmap 名前`に、`--from-literal=キー=値`を指定します。kubeletは、10秒以内に起動を再試行します。"
+    en: |
+      `kubectl create configmap NAME` takes `--from-literal=KEY=VALUE`. The kubelet tries again within ten seconds.
+
+      If the pods have already started with a wrong key or value, correct it, and run `kubectl rollout restart deployment/web`.
+    ja: |
+      `kubectl create configmap 名前`に、`--from-literal=キー=値`を指定します。kubeletは、10秒以内に起動を再試行します。
+
+      キーや値を間違えたままPodが起動してしまった場合は、修正してから`kubectl rollout restart deployment/web`を実行してください。
   traffic: http://web
   checks:
   - text: {en: "`settings` has the key `GREETING`", ja: "`settings`にキー`GREETING`がある"}
     expression: configmaps.settings.data.GREETING != ""
-  - text: {en: Both pods respond, ja: 2つのPodが応答する}
+  - text: {en: Both pods respond with its value, ja: 2つのPodがその値を返す}
     url: http://web
-    expression: size(responses) >= 2 && responses.all(r, r.status == 200)
+    expression: >-
+      size(responses) >= 2 &&
+      responses.all(r, r.status == 200 && r.body.startsWith(configmaps.settings.data.GREETING + " (pod "))
   remember: configmaps.settings.data.GREETING
   solution: kubectl create configmap settings --from-literal=GREETING=Welcome
   outcome:

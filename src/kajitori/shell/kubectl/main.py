@@ -154,6 +154,7 @@ _ALIASES = {
 }
 _FIXES = {
     "edit": "write the object to a file with `kubectl get -o yaml > FILE`, edit that, and apply it",
+    "port-forward": "`curl SERVICE` shows which simulated pod responds",
 }
 
 
