@@ -1,7 +1,9 @@
 """The interface of queue policies, and the jobs and the cluster as they see them."""
 
 import math
+from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
+from functools import reduce
 from operator import attrgetter, itemgetter, ne
 from typing import Any, ClassVar, Protocol
 
@@ -89,7 +91,8 @@ class Queue:
 
     def candidates(self) -> Iterator[Job]:
         """The waiting jobs in their order, without those that are known not to fit when their turn comes."""
-        return (entry[2] for entry in self._waiting.admitted(self._may_fit))
+        for entry in self._waiting.admitted(self._may_fit, self.free.cpu_milli):
+            yield entry[2]
 
     def used(self, tenant: str) -> Size:
         return self._used.get(tenant, NOTHING)
@@ -189,7 +192,8 @@ class Queue:
         self, ranked: list[tuple[Any, Job]], fragmented: set[Shape]
     ) -> Iterator[tuple[Job, Shape, list[Job]]]:
         """The waiting jobs that should run if only totals counted, each with the running jobs that it may preempt."""
-        left, passed, chosen, displaced = self.capacity, 0, [], set()
+        left, passed, displaced = self.capacity, 0, set()
+        chosen: list[tuple[Job, Shape, int]] = []
 
         def pass_running(until: Any) -> None:
             nonlocal left, passed
@@ -204,12 +208,19 @@ class Queue:
         def may_run(shape: Shape) -> bool:
             return left.covers(shape.size) and shape not in fragmented
 
-        pass_running(self._waiting.ordered[0][0])  # what is left then rules out most shapes at once
-        for rank, _, job, shape in self._waiting.admitted(may_run):
+        if min(self.free) >= 0:  # the running jobs fit together, so those before the first waiting one all stay
+            passed = bisect_right(ranked, self._waiting.ordered[0][0], key=itemgetter(0))
+            left = reduce(Size.plus, [each.size for _, each in ranked[passed:]], self.free)
+        for rank, _, job, shape in self._waiting.admitted(may_run, left.cpu_milli):
             pass_running(rank)
-            if left.covers(job.size):
+            if not left.covers(job.size):
+                continue
+            if chosen or self._fits_without(shape, [each for _, each in ranked[passed:]]):
                 left = left.minus(job.size)
                 chosen.append((job, shape, passed))
+            else:  # its start would fail, and the selection would begin again
+                fragmented.add(shape)
+                self.rejections[job] = FULL
         if chosen and ranked:
             pass_running(ranked[-1][0])
         for job, shape, behind in chosen:
@@ -265,6 +276,14 @@ class Queue:
         if not (fits := self._shapes.capacity(shape).fits()):
             self._full.add(shape)
         return fits
+
+    def _fits_without(self, shape: Shape, others: Sequence[Job]) -> bool:
+        if not others:
+            return self._fits(shape)
+        capacity = self._shapes.capacity(shape)
+        for other in others:
+            capacity.change(self._running[other], 1)
+        return capacity.fits()
 
     def _rank(self, job: Job) -> Any:
         rank = self._policy.rank(job)

@@ -3,6 +3,7 @@
 import heapq
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterator
+from operator import attrgetter
 from typing import Any, TypeVar
 
 from kajitori.lab.jobs import Job
@@ -11,6 +12,7 @@ from kajitori.lab.queues.capacity import Shape
 K = TypeVar("K")
 Entry = tuple[Any, int, Job, Shape]
 """The rank, a unique number that keeps equal ranks in the order of their arrival, the job and its shape."""
+_CPU = attrgetter("size.cpu_milli")
 
 
 class Waiting:
@@ -21,6 +23,8 @@ class Waiting:
         self.firsts: list[Job] = []
         """The first job of each tenant, in their order."""
         self.by_shape: dict[Shape, list[Entry]] = {}
+        self._shapes: list[Shape] = []
+        """The keys of `by_shape`, by their CPU."""
         self._added = 0
 
     def add(self, job: Job, shape: Shape, rank: Any) -> None:
@@ -32,6 +36,8 @@ class Waiting:
             if len(own) > 1:
                 self.firsts.remove(own[1][2])
             insort(self.firsts, job, key=self.entries.__getitem__)
+        if shape not in self.by_shape:
+            insort(self._shapes, shape, key=_CPU)
         insort(self.by_shape.setdefault(shape, []), entry)
 
     def discard(self, job: Job) -> None:
@@ -43,10 +49,16 @@ class Waiting:
                     insort(self.firsts, own[1][2], key=self.entries.__getitem__)
             _remove(self._by_tenant, job.tenant, entry)
             _remove(self.by_shape, entry[3], entry)
+            if entry[3] not in self.by_shape:
+                self._shapes.remove(entry[3])
 
-    def admitted(self, admits: Callable[[Shape], bool]) -> Iterator[Entry]:
-        """The jobs in their order, without those whose shape has been rejected once. Jobs may leave meanwhile."""
-        heap = [entries[0] for shape, entries in self.by_shape.items() if admits(shape)]
+    def admitted(self, admits: Callable[[Shape], bool], cpu_milli: int) -> Iterator[Entry]:
+        """The jobs of at most this CPU in their order, without those whose shape has been rejected once.
+
+        Jobs may leave meanwhile.
+        """
+        small = self._shapes[: bisect_right(self._shapes, max(cpu_milli, 0), key=_CPU)]
+        heap = [self.by_shape[shape][0] for shape in small if admits(shape)]
         heapq.heapify(heap)
         while heap:
             _, _, job, shape = entry = heapq.heappop(heap)
