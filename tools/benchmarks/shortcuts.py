@@ -29,6 +29,7 @@ WORKLOADS = {
     "default-selectors": "services",
     "dns-responses": "queries",
     "forks": "start",
+    "node-states": "trace",
     "route-encoding": "routes",
     "row-cache": "backlog",
     "shared-parts": "rollout",

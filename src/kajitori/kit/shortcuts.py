@@ -17,6 +17,7 @@ NAMES = (
     "default-selectors",
     "dns-responses",
     "forks",
+    "node-states",
     "route-encoding",
     "row-cache",
     "shared-parts",

@@ -181,6 +181,15 @@ class Profile:
             feasible &= among
         return cluster.nodes.names[self._scorer.winner(pod, cluster, feasible)] if np.count_nonzero(feasible) else ""
 
+    def totals(self, pod: PodView, cluster: Cluster) -> tuple[list[float], list[str]]:
+        """Each node's score, or minus infinity where the pod does not fit; and the plugins that gave scores."""
+        try:
+            feasible = self.judge(pod, cluster).feasible
+        except Rejected:
+            return [-np.inf] * cluster.nodes.rows, []
+        parts = self._scorer.weighted(pod, cluster, feasible) if np.count_nonzero(feasible) else {}
+        return np.where(feasible, sum(parts.values()), -np.inf).tolist(), list(parts)
+
     def judge(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:
         """Begin an attempt: apply every filter to every node. Raises Rejected and PluginError."""
         pod.state = {}

@@ -35,7 +35,7 @@ class Scorer:
         log: ScoreLog | None,
     ) -> Ranking:
         """`extenders` has their scores by node. Raises PluginError."""
-        parts = self._weighted(pod, cluster, feasible)
+        parts = self.weighted(pod, cluster, feasible)
         if log:
             for name, scores in parts.items():
                 log(name, np.where(feasible, scores, -np.inf))
@@ -54,14 +54,14 @@ class Scorer:
     def winner(self, pod: PodView, cluster: Cluster, feasible: Mask) -> int:
         """The row that `rank` puts first, without a record of the others. Raises PluginError."""
         rows = feasible.nonzero()[0]
-        if len(rows) > 1 and (parts := self._weighted(pod, cluster, feasible)):
+        if len(rows) > 1 and (parts := self.weighted(pod, cluster, feasible)):
             total = reduce(np.add, parts.values())[rows]
             rows = rows[total == total[total.argmax()]]
         if len(rows) == 1 or self._tie_break.rule == "first":
             return rows.item(0)
         return rows.item(self._tie_break.choose(len(rows), self._tie_break.generator(pod)))
 
-    def _weighted(self, pod: PodView, cluster: Cluster, feasible: Mask) -> dict[str, Scores]:
+    def weighted(self, pod: PodView, cluster: Cluster, feasible: Mask) -> dict[str, Scores]:
         parts: dict[str, Scores] = {}
         for plugin, weight, foreign in self._plugins:
             try:

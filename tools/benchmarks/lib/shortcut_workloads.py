@@ -12,6 +12,8 @@ import dns.message
 import orjson
 import uvloop
 
+from kajitori import lab
+from kajitori.lab.engine.simulation import simulate
 from kajitori.network.envoy.xds.route_encoding import RouteEncoder
 from kajitori.testing.pool import ClusterPool
 from tools.benchmarks.apiserver import everyday
@@ -140,8 +142,23 @@ def routes(hosts: int = 1000, changes: int = 20) -> Costs:
     return {"encoding, µs per change": (time.process_time() - began_s) / changes * 1e6}
 
 
+def trace(jobs: int = 30_000) -> Costs:
+    """Jobs of 1 to 16 CPUs on 8 nodes, under the queue policy `fifo`."""
+    workload = {
+        "count": jobs,
+        "every": {"exponential": "40s"},
+        "duration": {"exponential": "10m"},
+        "cpu": {"choice": [1, 2, 4, 8, 16]},
+    }
+    experiment = lab.load({"nodes": [{"count": 8, "cpu": 16}], "workload": [workload], "policies": ["fifo"]})
+    began_s = time.process_time()
+    simulate(experiment, experiment.policies[0], 1, lambda _: None)
+    return {"laboratory, µs per job": (time.process_time() - began_s) / jobs * 1e6}
+
+
 WORKLOADS: dict[str, Callable[[], Costs]] = {
-    each.__name__: each for each in (requests, watches, creation, rollout, backlog, services, start, queries, routes)
+    each.__name__: each
+    for each in (requests, watches, creation, rollout, backlog, services, start, queries, routes, trace)
 }
 
 if __name__ == "__main__":

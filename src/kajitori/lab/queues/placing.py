@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from kajitori.lab.jobs import Size
 from kajitori.lab.queues.capacity import Capacity, Placed
+from kajitori.lab.queues.node_states import NodeStates
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Decision
@@ -28,6 +29,7 @@ class Reservation:
 class Placer:
     def __init__(self, core: SchedulingCore, profile: Profile) -> None:
         self._cluster, self._placements, self._profile = core.cluster, core.placements, profile
+        self._states = NodeStates(core.cluster, profile)
         self._rejected: PodView | str = ""
         """The reason why the latest call has failed, or the single pod for which it is not yet known."""
 
@@ -63,9 +65,8 @@ class Placer:
         return []
 
     def _assume(self, pod: PodView, kept: Capacity | None) -> Attempt | None:
-        profile, cluster = self._profile, self._cluster
-        if node := profile.best_node(pod, cluster, kept.nodes_to_spare(pod) if kept else None):
-            attempt = Attempt(pod, profile, 0.0, decision=Decision(node))
+        if node := self._states.best_node(pod, kept.nodes_to_spare(pod) if kept else None):
+            attempt = Attempt(pod, self._profile, 0.0, decision=Decision(node))
             self._placements.assume(attempt)
             if attempt.node:
                 return attempt

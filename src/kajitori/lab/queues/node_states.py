@@ -1,0 +1,92 @@
+"""Chooses a pod's node from remembered scores, where they follow from each node's requested resources alone.
+
+A trace repeats few kinds of pods on a few nodes that pass through few states, and numpy is slow for short arrays. This
+is the shortcut `node-states`; in any other case the scheduler's plugins run as usual.
+"""
+
+import math
+from dataclasses import dataclass, field
+
+from kajitori.api.meta import Object
+from kajitori.kit import shortcuts
+from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.framework import Cluster
+from kajitori.scheduler.model.node_table import Mask
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.plugins import PLUGINS
+from kajitori.scheduler.plugins.resources import BalancedAllocation, ResourcesFit
+
+NODES_MAX = 64
+"""With more nodes, the plugins' arrays are faster."""
+STATES_MAX = 200_000
+"""Beyond this many scores, all are forgotten."""
+_BY_RESOURCES = {ResourcesFit.name, BalancedAllocation.name}
+_PLAIN_FIELDS = {
+    *("containers", "restartPolicy", "automountServiceAccountToken", "nodeSelector", "tolerations"),
+    *("priority", "priorityClassName", "preemptionPolicy"),
+}
+
+
+@dataclass(slots=True)
+class _Known:
+    """For the pods with one spec. Without `scores`, other plugins than those for resources score them too."""
+
+    spec: Object
+    scores: dict[tuple[int, ...], float] | None = field(default_factory=dict)
+    """By a node's row and its requested amounts; minus infinity where the pod does not fit."""
+
+
+class NodeStates:
+    def __init__(self, cluster: Cluster, profile: Profile) -> None:
+        self._cluster, self._profile = cluster, profile
+        plugins = (*profile.filters, *profile.scores)
+        self._is_on = shortcuts.is_on("node-states") and all(type(each) in PLUGINS for each in plugins)
+        self._known: dict[int, _Known] = {}
+        self._size, self._revision = 0, -1
+
+    def best_node(self, pod: PodView, among: Mask | None) -> str:
+        """The same as `Profile.best_node`."""
+        scores = self._scores(pod) if self._applies(pod) else None
+        if scores is None:
+            return self._profile.best_node(pod, self._cluster, among)
+        if among is not None:
+            scores = [
+                score if is_allowed else -math.inf for score, is_allowed in zip(scores, among.tolist(), strict=True)
+            ]
+        if (best := max(scores)) == -math.inf:
+            return ""
+        rows, tie_break = [row for row, score in enumerate(scores) if score == best], self._profile.tie_break
+        return self._cluster.nodes.names[rows[tie_break.choose(len(rows), tie_break.generator(pod)) if rows[1:] else 0]]
+
+    def _applies(self, pod: PodView) -> bool:
+        """Whether other pods matter to this one only by their requests."""
+        cluster = self._cluster
+        return (
+            self._is_on
+            and 0 < cluster.nodes.rows <= NODES_MAX
+            and pod.spec.keys() <= _PLAIN_FIELDS
+            and not (pod.host_ports or cluster.counts.has_terms or cluster.nodes.delegated)
+            and cluster.default_selector(pod) is None
+        )
+
+    def _scores(self, pod: PodView) -> list[float] | None:
+        nodes = self._cluster.nodes
+        if self._revision != nodes.nodes_revision or self._size > STATES_MAX:
+            self._known.clear()
+            self._size, self._revision = 0, nodes.nodes_revision
+        known = self._known.get(key := id(pod.spec["containers"]))
+        if known is None or known.spec != pod.spec:
+            known = self._known[key] = _Known(pod.spec)
+        if known.scores is None:
+            return None
+        columns = [column.tolist() for column in (*nodes.requested.values(), *nodes.scored.values())]
+        states = list(zip(range(nodes.rows), *columns, strict=True))
+        try:
+            return [known.scores[state] for state in states]
+        except KeyError:
+            totals, scoring = self._profile.totals(pod, self._cluster)
+        self._size += sum(state not in known.scores for state in states)
+        known.scores.update(zip(states, totals, strict=True))
+        if not _BY_RESOURCES.issuperset(scoring):
+            known.scores = None
+        return None if known.scores is None else totals
