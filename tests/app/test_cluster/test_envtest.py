@@ -155,3 +155,8 @@ def test_the_programs_of_a_version_serve_it_with_the_gates_of_their_flags(assets
             assert json.loads(respond(f"https://127.0.0.1:{port}/{policies}", token="secret"))["items"] == []
         finally:
             server.terminate()
+
+
+def test_the_api_server_prints_its_version_instead_of_starting(assets):
+    command = (assets / "kube-apiserver", "--kubernetes-version=1.34", "--version")
+    assert subprocess.check_output(command, text=True, timeout=60).startswith("Kubernetes v1.34.3+")

@@ -88,10 +88,15 @@ def run_etcd(flags: Mapping[str, Sequence[str]]) -> None:
 def run_apiserver(flags: Mapping[str, Sequence[str]]) -> None:
     """Run the API server with upstream's flags; its clients are warned about those that it ignores."""
     from kajitori.app.components.run import run_component
+    from kajitori.app.settings.features import features_of
     from kajitori.datadir.layout import Layout
     from kajitori.datadir.record import ClusterRecord, write_record
+    from kajitori.kit.version import with_own_version
 
     implemented, others = checked(flags)
+    if "version" in flags:
+        sys.stdout.write(f"Kubernetes {with_own_version(features_of(implemented))}\n")
+        return
     ignored = [name for name in others if name not in _OWN]
     ignored += [name for name in _ADDRESSES if flags.get(name, [""])[-1] not in _LOOPBACK]
     if ignored:
