@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -66,6 +67,21 @@ def turns(machine: Machine) -> Counter[str]:
     return Counter(item["metadata"]["labels"]["turn"] for item in found["items"])
 
 
+def raft(machine: Machine, running: set[str]) -> dict[str, Any]:
+    """What the dashboard's page on etcd shows, once exactly these members respond and follow one of them."""
+    state: dict[str, Any] = {}
+
+    def agree() -> bool:
+        state.update(json.loads(machine.kubectl("get", "--raw", "/etcd/members")))
+        followed = {each["name"]: (each["leader"], each["term"]) for each in state["members"] if each["responds"]}
+        return state["leader"] in running and followed == dict.fromkeys(running, (state["leader"], state["term"]))
+
+    eventually(agree, f"{sorted(running)} follow one leader", 60)
+    assert [each["name"] for each in state["members"] if each["votes"]] == ["a2", "a3", "node-1"]
+    assert (state["quorum"], state["needed"], state["controllable"]) == (True, 2, False)
+    return state
+
+
 @pytest.fixture(scope="module")
 def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Laboratory]:
     def join(name: str) -> None:
@@ -85,11 +101,14 @@ def test_no_write_is_lost_or_duplicated_when_a_server_fails(servers: Laboratory)
     writers = [Writer(servers[name]) for name in ("a2", "a3")]
     try:
         go_on(writers)
+        before = raft(servers["a2"], {"node-1", "a2", "a3"})
         servers["a1"].kill()
         go_on(writers)
+        during = raft(servers["a2"], {"a2", "a3"})
         servers["a1"].boot()
         servers["a1"].kajitori("up", "--detach", "--wait")
         go_on(writers)
+        after = raft(servers["a2"], {"node-1", "a2", "a3"})
     finally:
         for writer in writers:
             writer.stop()
@@ -98,6 +117,10 @@ def test_no_write_is_lost_or_duplicated_when_a_server_fails(servers: Laboratory)
     assert max(stored.values()) == 1
     lost = {label for writer in writers for label in writer.acknowledged} - stored.keys()
     assert not lost
+    assert during["term"] >= before["term"] + (before["leader"] == "node-1")
+    for index in ("commitIndex", "appliedIndex"):
+        first, second, third = ([each[index] for each in state["members"]] for state in (before, during, after))
+        assert 0 < min(first) <= max(first) < max(second) < max(third)
 
 
 def test_writes_continue_during_ca_rotation(servers: Laboratory) -> None:
