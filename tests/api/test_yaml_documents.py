@@ -95,7 +95,7 @@ def test_alias_bomb_is_rejected(item: bytes) -> None:
 def test_a_syntax_error_has_the_line_and_words_of_kubectl(
     parser: type, text: str, message: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The messages are those of kubectl 1.36 for the same text."""
+    """The messages are those of the real kubectl for the same text."""
     monkeypatch.setattr(yaml_documents, "_Parser", parser)
     with pytest.raises(YamlError) as raised:
         load_yaml("apiVersion: v1\nkind: Pod\nmetadata:\n  name: a\nspec:\n  containers:\n  - name: a\n" + text)

@@ -69,6 +69,9 @@ def test_the_outcome_leaves_the_requests_in_view_on_a_low_screen(page):
         expect(page.locator(".traffic .bars li.ok")).to_have_count(3)
         expect(page.locator(".traffic .bars")).to_be_in_viewport(ratio=0.99)
         expect(page.get_by_role("button", name="Next step")).to_be_in_viewport(ratio=0.99)
+        for width in (1280, 1366, 1440):
+            page.set_viewport_size({"width": width, "height": 640})
+            assert page.locator("header.top").bounding_box()["height"] < 70, "the top bar has one line"
     finally:
         page.set_viewport_size(size)
 
@@ -113,6 +116,9 @@ def test_the_lesson_on_raft_leads_to_the_recording_where_there_is_no_etcd(page):
     shows(page, "This is a recording", "3 of 3 members respond")
     page.get_by_label("Time in the recording").press("End")
     shows(page, "has won the election", "The quorum is lost", "A write failed", "A majority is back")
+    expect(page.locator(".terminal-pane")).to_have_count(0)
+    Panel(page).press("Finish the lesson")
+    expect(page.locator(".lessons li", has_text="Raft").get_by_role("img", name="Completed")).to_be_visible()
 
 
 def test_a_read_only_dashboard_starts_nothing(cluster):

@@ -87,7 +87,10 @@ def test_a_failed_command_names_a_character_that_only_looks_like_ascii(terminal)
 
 
 def test_the_editor_and_the_terminal_share_files_which_survive_a_reload(terminal, own_page):
+    terminal.run(f"echo{' word' * 1000}")
     press(own_page, "Editor", ".dock-bar")
+    own_page.locator(".editor-pane").wait_for()
+    expect(terminal.prompt).to_be_in_viewport()
     press(own_page, "New file", ".dock")
     press(own_page, "Create", "dialog")
     own_page.get_by_role("textbox", name="app.yaml").fill("a: 1\n")

@@ -29,6 +29,13 @@ async def test_output_exit_codes_and_objects_are_those_of_the_real_kubectl():
     assert {command: "\n".join(found) for command, found in compared if found} == {}
 
 
+async def test_a_syntax_error_in_a_later_document_gets_a_note_with_its_line_in_the_file():
+    async with terminal() as (shell, _):
+        shell.context.files["a.yaml"] = "# first\n---\na:\n  b: c\n d: e\n"
+        error = (await run(shell, "kubectl apply -f a.yaml")).err
+        assert error.endswith("yaml: line 2: did not find expected key\nnote: this is at line 5 of a.yaml\n")
+
+
 async def test_what_is_not_implemented_is_rejected_by_name():
     rejected = {
         "exec web -- sh": "kubectl exec",

@@ -22,6 +22,11 @@ function openFiles(step: LessonStep | undefined): void {
   for (const [name, text] of Object.entries(step?.files ?? {})) openFile(name, text);
 }
 
+function finish(lesson: Lesson, next: LessonSummary | undefined): void {
+  completed.value = [...new Set([...completed.value, lesson.name])];
+  shown.value = next?.name ?? "";
+}
+
 export function LessonView({ name, next }: { name: string; next: LessonSummary | undefined }) {
   const [loads, setLoads] = useState(0);
   /** The run that was started here, which the last result of the call does not know yet. */
@@ -48,7 +53,7 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
         const isRunning = run !== "" && run === (started || lesson.run) && step < lesson.steps.length;
         if (isRunning && !starting.isBusy)
           return <Steps key={run} lesson={lesson} next={next} onLost={lose} onRestart={() => start(lesson)} />;
-        if (lesson.missing === "etcd") return <Reading lesson={lesson} />;
+        if (lesson.missing === "etcd") return <Reading lesson={lesson} next={next} />;
         return (
           <div class="course-body">
             <Prose text={lesson.summary} />
@@ -83,10 +88,20 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
 }
 
 /** Without members to stop, the lesson is read beside the recording. */
-function Reading({ lesson }: { lesson: Lesson }) {
+function Reading({ lesson, next }: { lesson: Lesson; next: LessonSummary | undefined }) {
+  const makeRoom = () => {
+    showsTerminal.value = false;
+    showsEditor.value = false;
+  };
   return (
     <div class="course-body">
-      <a class="button primary" href={href(["etcd", "recording"])}>
+      <p>
+        {t(
+          "This cluster has no etcd members that you can stop, so the lesson uses a run with real ones.",
+          "このクラスターには停止できるetcdメンバーがないため、本物のetcdで実行したときの記録を使って学びます。",
+        )}
+      </p>
+      <a class="button primary" href={href(["etcd", "recording"])} onClick={makeRoom}>
         {t("Watch a recording of it", "記録を再生する")}
       </a>
       {lesson.steps.map((step, place) => (
@@ -102,6 +117,9 @@ function Reading({ lesson }: { lesson: Lesson }) {
         <h3>{t("Try it yourself", "自分で試すには")}</h3>
         <Requirements lesson={lesson} />
       </section>
+      <button type="button" onClick={() => finish(lesson, next)}>
+        {t("Finish the lesson", "レッスンを終える")}
+      </button>
     </div>
   );
 }
@@ -144,10 +162,8 @@ function Steps(props: { lesson: Lesson; next: LessonSummary | undefined; onLost(
   const go = (to: number) => setReviewed(to === current ? null : to);
   function onward(): void {
     if (place < current) go(place + 1);
-    else if (isLast) {
-      completed.value = [...new Set([...completed.value, lesson.name])];
-      shown.value = next?.name ?? "";
-    } else {
+    else if (isLast) finish(lesson, next);
+    else {
       progress.value = { run, step: current + 1, memory: nextMemory ?? memory };
       openFiles(lesson.steps[current + 1]);
     }

@@ -9,11 +9,15 @@ function chosen(text: LessonText): [text: string, language: string | undefined] 
   return [text[found] ?? "", found || undefined];
 }
 
+/** A line that ends after the hyphen of `-f` would read as `- f`. */
+const words = (code: string) =>
+  code.split(/(\s+)/).map((part, place) => (place % 2 ? part : <span key={place}>{part}</span>));
+
 function inline(text: string): ComponentChildren {
   return text.split(/(`[^`]+`|\*\*[^*]+\*\*)/).map((part, place) => {
     if (place % 2 === 0) return part;
     return part.startsWith("`") ? (
-      <code key={place}>{part.slice(1, -1)}</code>
+      <code key={place}>{words(part.slice(1, -1))}</code>
     ) : (
       <strong key={place}>{part.slice(2, -2)}</strong>
     );

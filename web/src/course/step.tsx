@@ -39,7 +39,9 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
   }, []);
   useEffect(() => {
     const body = heading.current?.parentElement;
-    return isDone && place === current && body ? keepInView(body, body.querySelector(".widget")) : undefined;
+    return isDone && place === current && body
+      ? keepInView(body, body.querySelector(".widget") ?? body.querySelector(".checks"))
+      : undefined;
   }, [isDone, place, current]);
   return (
     <>
@@ -98,9 +100,9 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
 }
 
 /** The outcome takes its height from the step, in which a widget may still grow. Ends when the learner uses the step. */
-function keepInView(body: HTMLElement, widget: Element | null): () => void {
-  const observer = new ResizeObserver(() => widget?.scrollIntoView({ block: "nearest" }));
-  if (widget) observer.observe(widget);
+function keepInView(body: HTMLElement, part: Element | null): () => void {
+  const observer = new ResizeObserver(() => part?.scrollIntoView({ block: "nearest" }));
+  if (part) observer.observe(part);
   const listening = new AbortController();
   const end = () => {
     observer.disconnect();

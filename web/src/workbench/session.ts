@@ -99,9 +99,10 @@ export class Session {
   private noteLookalike(text: string): void {
     const found = text.match(LOOKALIKE)?.[0];
     if (!found) return;
+    const name = found.trim() ? t(`the character "${found}"`, `文字「${found}」`) : t("a space", "スペース");
     const note = t(
-      `[The command has the character "${found}", which is not ASCII. Type it again without an input method.]\n`,
-      `[コマンドに全角などの文字「${found}」が含まれています。半角で入力し直してください。]\n`,
+      `[The command has ${name} that is not ASCII. Type it again without an input method.]\n`,
+      `[コマンドに全角などの${name}が含まれています。半角で入力し直してください。]\n`,
     );
     this.print("stderr", note);
   }

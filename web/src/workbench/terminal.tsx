@@ -58,6 +58,13 @@ export default function TerminalPane() {
   useLayoutEffect(() => {
     if (follows.current) screen.current?.scrollTo(0, screen.current.scrollHeight);
   });
+  useEffect(() => {
+    // The editor opens beside the terminal, and its lines wrap.
+    const box = screen.current as HTMLDivElement;
+    const observer = new ResizeObserver(() => follows.current && box.scrollTo(0, box.scrollHeight));
+    observer.observe(box);
+    return () => observer.disconnect();
+  }, []);
   return (
     <section class="pane terminal-pane" aria-label={t("Terminal", "ターミナル")}>
       <div class="pane-bar">

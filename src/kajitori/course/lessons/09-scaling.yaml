@@ -77,8 +77,8 @@ steps:
     ja: |
       **HorizontalPodAutoscaler**（HPA）は、レプリカ数を自動で調整します。15秒ごとに「現在のレプリカ数 × 現在の使用率 ÷ 目標の使用率」を計算し、切り上げます。使用率は、要求量に対する割合です。
   task:
-    en: Create an HPA for `web` with a target of 50% CPU and 1 to 10 replicas. Keep the load at 100 or more.
-    ja: 目標CPU使用率50%、レプリカ数1〜10で、`web`のHPAを作成しましょう。負荷は100以上のままにしてください。
+    en: Create an HPA for `web` with a target of 50% CPU and 1 to 10 replicas. Keep the load at 100 or more, and wait about half a minute.
+    ja: 目標CPU使用率50%、レプリカ数1〜10で、`web`のHPAを作成しましょう。負荷は100以上のままにして、30秒ほど待ってください。
   hint:
     en: "`kubectl autoscale deployment web` takes `--cpu=50%`, `--min` and `--max`. Follow it with `kubectl get hpa -w`."
     ja: "`kubectl autoscale deployment web`に、`--cpu=50%`、`--min`、`--max`を指定します。経過は`kubectl get hpa -w`で確認できます。"

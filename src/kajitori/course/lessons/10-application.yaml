@@ -175,8 +175,8 @@ steps:
     en: The database has been copied to a new server, `192.0.2.20`. Switch to it without changing the Deployment.
     ja: データベースを新しいサーバー`192.0.2.20`に複製しました。Deploymentを変更せずに、接続先を切り替えましょう。
   hint:
-    en: Only the EndpointSlice has the address.
-    ja: アドレスが書かれているのは、EndpointSliceだけです。
+    en: Only the EndpointSlice has the address. Change it in `database.yaml`, and apply the file again.
+    ja: アドレスが書かれているのは、EndpointSliceだけです。`database.yaml`のアドレスを書き換えて、もう一度適用します。
   traffic: http://notes.localhost/
   checks:
   - text: {en: "`database` leads to the new server", ja: "`database`の接続先が新しいサーバーになっている"}

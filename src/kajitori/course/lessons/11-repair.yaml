@@ -101,7 +101,7 @@ steps:
       - `kubectl describe` shows the state and the events.
       - `kubectl logs` shows what the application printed.
 
-      If you are stuck, `kajitori why` names the causes.
+      If you are stuck, `kajitori why` names the causes. To change an object, open it under **Resources**, and edit its **YAML**.
     ja: |
       5つのアプリケーションが、それぞれ別の原因で壊れています。次の順に調べましょう。
 
@@ -109,13 +109,13 @@ steps:
       - `kubectl describe`で、状態とイベントを読む。
       - `kubectl logs`で、アプリケーションの出力を読む。
 
-      行き詰まったら、`kajitori why`が原因を教えてくれます。
+      行き詰まったら、`kajitori why`が原因を教えてくれます。オブジェクトは、**リソース**ページで開いて、**YAML**タブで編集できます。
   task:
     en: Version 1.0 of `shop` was released today, but its pod does not start. Fix the Deployment.
     ja: "`shop`のバージョン1.0をリリースしましたが、Podが起動しません。Deploymentを修正しましょう。"
   hint:
-    en: Look closely at the last character of the image's tag.
-    ja: イメージのタグの最後の文字を、よく見てください。
+    en: Look closely at the last character of the image's tag. `kubectl set image` changes it.
+    ja: イメージのタグの最後の文字を、よく見てください。イメージは`kubectl set image`で変更できます。
   checks:
   - text: {en: "`shop` is ready", ja: "`shop`がReadyになっている"}
     expression: deployments.shop.status.readyReplicas >= 1
@@ -171,8 +171,8 @@ steps:
     en: The pods of `payments` are ready, but `curl payments` fails. Fix it.
     ja: "`payments`のPodはReadyなのに、`curl payments`が失敗します。修正しましょう。"
   hint:
-    en: Compare `kubectl describe service payments` with `kubectl get pods --show-labels`.
-    ja: "`kubectl describe service payments`と、`kubectl get pods --show-labels`を見比べてください。"
+    en: Compare `kubectl describe service payments` with `kubectl get pods --show-labels`. Edit the Service under **Resources**, or use `kubectl patch`.
+    ja: "`kubectl describe service payments`と、`kubectl get pods --show-labels`を見比べてください。Serviceは、**リソース**ページか`kubectl patch`で変更できます。"
   traffic: http://payments
   checks:
   - text: {en: "Both pods respond at `http://payments`", ja: "`http://payments`に2つのPodが応答する"}

@@ -52,8 +52,8 @@ steps:
     en: A single member cannot know whether the others have failed, or are only cut off and continue without it. So it commits nothing, and there are never two versions of the data.
     ja: 1つだけ残ったメンバーには、ほかのメンバーが故障したのか、ネットワークが分断されただけで動き続けているのかを区別できません。そのため何もコミットせず、データが2通りに分かれること（スプリットブレイン）を防ぎます。
   task:
-    en: Stop a second member. Then try `kubectl create configmap third`, which fails after some seconds.
-    ja: メンバーをもう1つ停止しましょう。その後`kubectl create configmap third`を試すと、しばらくして失敗します。
+    en: Stop a second member. Then try `kubectl create configmap third`, which fails after about 15 seconds.
+    ja: メンバーをもう1つ停止しましょう。その後`kubectl create configmap third`を試すと、15秒ほどで失敗します。
   hint:
     en: Stop either of the two that still run.
     ja: 動いている2つのうち、どちらを停止してもかまいません。
@@ -80,5 +80,11 @@ steps:
     expression: etcd.leader != "" && etcd.members.all(m, m.leader == etcd.leader)
   solution: kubectl create configmap fourth
   outcome:
-    en: No committed write was lost. Three members tolerate one failure, and five tolerate two. Four tolerate only one, which is why clusters have an odd number.
-    ja: コミット済みの書き込みは、1つも失われていません。メンバーが3つなら1つ、5つなら2つの障害に耐えられます。4つでも耐えられるのは1つだけなので、メンバー数は奇数にします。
+    en: |
+      No committed write was lost. A write that failed may exist too, if it had reached a member's log: an error means only that the result is unknown.
+
+      Three members tolerate one failure, and five tolerate two. Four tolerate only one, which is why clusters have an odd number.
+    ja: |
+      コミット済みの書き込みは、1つも失われていません。失敗した書き込みも、メンバーのログに届いていれば、反映されていることがあります。エラーは「結果がわからない」という意味なのです。
+
+      メンバーが3つなら1つ、5つなら2つの障害に耐えられます。4つでも耐えられるのは1つだけなので、メンバー数は奇数にします。

@@ -166,12 +166,19 @@ def _file_names(k: Kubectl) -> list[str]:
 
 
 def _documents(text: str, source: str) -> Iterator[Any]:
-    for part in re.split(r"(?m)^---[ \t]*(?:#.*)?(?:\r?\n|\Z)|(?<=^\})\n(?=\{)", text):
+    parts = re.split(r"(?m)(^---[ \t]*(?:#.*)?(?:\r?\n|\Z)|(?<=^\})\n(?=\{))", text)
+    for place in range(0, len(parts), 2):
         try:
-            if (document := load_yaml(part)) is not None:
+            if (document := load_yaml(parts[place])) is not None:
                 yield document
         except YamlError as error:
-            raise Error(f"error parsing {source}: error converting YAML to JSON: {yaml_error(error)}") from None
+            message = f"error parsing {source}: error converting YAML to JSON: {yaml_error(error)}"
+            # kubectl counts from the start of the document, and often one line too few.
+            if mark := getattr(error, "problem_mark", None):
+                line = "".join(parts[:place]).count("\n") + mark.line + 1
+                if line > 1 and f"yaml: line {line}:" not in message:
+                    message += f"\nnote: this is at line {line} of {source}"
+            raise Error(message) from None
 
 
 async def _of_document(k: Kubectl, obj: Any, source: str) -> Target:
