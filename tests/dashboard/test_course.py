@@ -118,6 +118,7 @@ def test_the_lesson_on_raft_leads_to_the_recording_where_there_is_no_etcd(page):
     shows(page, "has won the election", "The quorum is lost", "A write failed", "A majority is back")
     expect(page.locator(".terminal-pane")).to_have_count(0)
     Panel(page).press("Finish the lesson")
+    Panel(page).press("All lessons")
     expect(page.locator(".lessons li", has_text="Raft").get_by_role("img", name="Completed")).to_be_visible()
 
 

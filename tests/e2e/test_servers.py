@@ -68,7 +68,7 @@ def turns(machine: Machine) -> Counter[str]:
 
 
 def raft(machine: Machine, running: set[str]) -> dict[str, Any]:
-    """What the dashboard's page on etcd shows, once exactly these members respond and follow one of them."""
+    """The state on the dashboard's page for etcd, once exactly these members respond and follow one of them."""
     state: dict[str, Any] = {}
 
     def agree() -> bool:

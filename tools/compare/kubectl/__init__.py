@@ -36,7 +36,9 @@ def _lines(command: str, result: Result) -> list[str]:
     if re.search(r"kubectl (describe|events)", command):
         head, mark, events = _AGE.sub("AGE", text).partition("Events:\n" if "describe" in command else "LAST SEEN")
         text = head + mark + re.sub(" +", " ", events)
-    return sorted(text.split("\n")) if command.endswith("# in any order") else text.split("\n")
+    if command.endswith("# in any order"):
+        return sorted(re.split(r"\n|(?<=.)(?=\[pod/)", text))  # a log need not end with a newline
+    return text.split("\n")
 
 
 def _difference(real: list[str], own: list[str]) -> list[str]:

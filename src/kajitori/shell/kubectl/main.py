@@ -153,7 +153,7 @@ _ALIASES = {
     **{"ing": "ingress", "cj": "cronjob", "nodes": "node", "no": "node", "pods": "pod", "po": "pod"},
 }
 _FIXES = {
-    "edit": "use the tab YAML under Resources, or write the object to a file with `kubectl get -o yaml > FILE`, edit that, and apply it",
+    "edit": "use the tab YAML under Resources, or run `kubectl get -o yaml > FILE`, edit the file, and apply it",
     "port-forward": "`curl SERVICE` shows which simulated pod responds",
 }
 

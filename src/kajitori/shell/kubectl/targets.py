@@ -173,11 +173,9 @@ def _documents(text: str, source: str) -> Iterator[Any]:
                 yield document
         except YamlError as error:
             message = f"error parsing {source}: error converting YAML to JSON: {yaml_error(error)}"
-            # kubectl counts from the start of the document, and often one line too few.
-            if mark := getattr(error, "problem_mark", None):
+            if place and (mark := getattr(error, "problem_mark", None)):  # kubectl counts from the document's start
                 line = "".join(parts[:place]).count("\n") + mark.line + 1
-                if line > 1 and f"yaml: line {line}:" not in message:
-                    message += f"\nnote: this is at line {line} of {source}"
+                message += f"\nnote: this is at line {line} of {source}"
             raise Error(message) from None
 
 
