@@ -20,7 +20,7 @@ def navigation(readme: str) -> str:
     pages = {topic: [target for _, target, _ in _LINK.findall(links)] for topic, links in topics}
     trees = [_toctree(targets, topic.capitalize()) for topic, targets in pages.items() if targets]
     japanese = _toctree(("概要 <README.ja.md>", "docs/ja/*"), "日本語")
-    return "".join((*trees, japanese, _toctree(("examples/**/README",), "Examples")))
+    return "".join((*trees, japanese, _toctree(("examples/**/README", "examples/lessons/*"), "Examples")))
 
 
 def decision_navigation() -> str:
