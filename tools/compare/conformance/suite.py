@@ -83,7 +83,7 @@ def _setup() -> str:
             ("containerd", "--version"),
         )
     )
-    return f"Kajitori {kajitori[1]} ({commit[0]}), containerd {containerd[2]}, {os.cpu_count()} cores."
+    return f"Kajitori {kajitori[-1]} ({commit[0]}), containerd {containerd[2]}, {os.cpu_count()} cores."
 
 
 def _parse() -> argparse.Namespace:

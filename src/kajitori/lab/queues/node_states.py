@@ -33,7 +33,7 @@ class _Known:
 
     spec: Object
     scores: dict[tuple[int, ...], float] | None = field(default_factory=dict)
-    """By a node's row and its requested amounts; minus infinity where the pod does not fit."""
+    """The scores by a node's row and its requested amounts; minus infinity where the pod does not fit."""
 
 
 class NodeStates:
