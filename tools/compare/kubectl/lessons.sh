@@ -48,7 +48,9 @@ kubectl create configmap settings --from-literal=COLOR=青 --from-literal=SIZE=2
 kubectl create secret generic db --from-literal=password=s3cret
 kubectl get secret db -o jsonpath='{.data.password}' | base64 -d
 kubectl describe configmap/settings secret/db
-kubectl set env deployment/web --from=configmap/settings
+# One key only: kubectl adds several in a random order.
+kubectl create configmap color --from-literal=COLOR=red
+kubectl set env deployment/web --from=configmap/color
 kubectl set resources deployment web --requests=cpu=0.1 --limits=memory=128Mi
 kubectl autoscale deployment web --min=2 --max=5 --cpu=50%
 kubectl top pods -l app=web; kubectl top nodes
