@@ -37,6 +37,8 @@ class Shape:
     parts: Sequence[tuple[Amounts, int]]
     """The requests of its pods, largest first, each with their number."""
     size: Size
+    resources: Sequence[str]
+    """The names in `parts`."""
     pod: PodView
     """One of the pods. All have the same rules for nodes."""
     obstacle: str = ""
@@ -64,7 +66,7 @@ class Capacity:
     def __init__(self, shape: Shape, nodes: NodeTable, allowed: Mask | None, *, empty: bool = False) -> None:
         self._parts, self._nodes, self._allowed = shape.parts, nodes, allowed
         column = allocatable_of if empty else free_of
-        self._free = {resource: column(nodes, resource) for amounts, _ in shape.parts for resource in amounts}
+        self._free = {resource: column(nodes, resource) for resource in shape.resources}
 
     def change(self, placed: Placed, sign: int) -> None:
         """Add the requests of the pods to the free amounts, or subtract them with `sign` -1."""
@@ -117,7 +119,8 @@ class Shapes:
             parts = [(_merged(dict(asked)), count) for asked, count in counts.items()]
             parts.sort(key=lambda part: [-part[0].get(resource, 0) for resource in (GPU_MILLI, "cpu", "memory")])
             size = Size(*map(sum, zip(*(request[:3] for request in requests), strict=True)))
-            shape = self._known[key] = Shape(parts, size, pods[0])
+            resources = list({resource: None for amounts, _ in parts for resource in amounts})
+            shape = self._known[key] = Shape(parts, size, resources, pods[0])
         return shape
 
     def capacity(self, shape: Shape, *, empty: bool = False) -> Capacity:

@@ -1,9 +1,7 @@
 """The waiting jobs in the order of their ranks, indexed so that a long queue is not scanned at every event."""
 
-import heapq
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterator
-from operator import attrgetter
 from typing import Any, TypeVar
 
 from kajitori.lab.jobs import Job
@@ -12,7 +10,6 @@ from kajitori.lab.queues.capacity import Shape
 K = TypeVar("K")
 Entry = tuple[Any, int, Job, Shape]
 """The rank, a unique number that keeps equal ranks in the order of their arrival, the job and its shape."""
-_CPU = attrgetter("size.cpu_milli")
 
 
 class Waiting:
@@ -23,8 +20,8 @@ class Waiting:
         self.firsts: list[Job] = []
         """The first job of each tenant, in their order."""
         self.by_shape: dict[Shape, list[Entry]] = {}
-        self._shapes: list[Shape] = []
-        """The keys of `by_shape`, by their CPU."""
+        self._heads: list[Entry] = []
+        """The first job of each shape, in their order."""
         self._added = 0
 
     def add(self, job: Job, shape: Shape, rank: Any) -> None:
@@ -36,9 +33,11 @@ class Waiting:
             if len(own) > 1:
                 self.firsts.remove(own[1][2])
             insort(self.firsts, job, key=self.entries.__getitem__)
-        if shape not in self.by_shape:
-            insort(self._shapes, shape, key=_CPU)
-        insort(self.by_shape.setdefault(shape, []), entry)
+        insort(alike := self.by_shape.setdefault(shape, []), entry)
+        if alike[0] is entry:
+            if len(alike) > 1:
+                del self._heads[bisect_left(self._heads, alike[1])]
+            insort(self._heads, entry)
 
     def discard(self, job: Job) -> None:
         if entry := self.entries.pop(job, None):
@@ -48,27 +47,26 @@ class Waiting:
                 if len(own) > 1:
                     insort(self.firsts, own[1][2], key=self.entries.__getitem__)
             _remove(self._by_tenant, job.tenant, entry)
+            if (alike := self.by_shape[entry[3]])[0] is entry:
+                del self._heads[bisect_left(self._heads, entry)]
+                if len(alike) > 1:
+                    insort(self._heads, alike[1])
             _remove(self.by_shape, entry[3], entry)
-            if entry[3] not in self.by_shape:
-                self._shapes.remove(entry[3])
 
     def admitted(self, admits: Callable[[Shape], bool], cpu_milli: int) -> Iterator[Entry]:
         """The jobs of at most this CPU in their order, without those whose shape has been rejected once.
 
         Jobs may leave meanwhile.
         """
-        small = self._shapes[: bisect_right(self._shapes, max(cpu_milli, 0), key=_CPU)]
-        heap = [self.by_shape[shape][0] for shape in small if admits(shape)]
-        heapq.heapify(heap)
-        while heap:
-            _, _, job, shape = entry = heapq.heappop(heap)
-            if not admits(shape):
-                continue
-            if self.entries.get(job) is entry:
-                yield entry
-            alike = self.by_shape.get(shape, [])
-            if (following := bisect_right(alike, entry)) < len(alike):
-                heapq.heappush(heap, alike[following])
+        most = max(cpu_milli, 0)
+        entries = [entry for entry in self._heads if entry[3].size.cpu_milli <= most]
+        for entry in entries:  # the list grows behind this entry
+            if admits(shape := entry[3]):
+                if self.entries.get(entry[2]) is entry:
+                    yield entry
+                alike = self.by_shape.get(shape, [])
+                if (following := bisect_right(alike, entry)) < len(alike):
+                    insort(entries, alike[following])
 
 
 def _remove(index: dict[K, list[Entry]], key: K, entry: Entry) -> None:
