@@ -160,3 +160,10 @@ def test_the_programs_of_a_version_serve_it_with_the_gates_of_their_flags(assets
 def test_the_api_server_prints_its_version_instead_of_starting(assets):
     command = (assets / "kube-apiserver", "--kubernetes-version=1.34", "--version")
     assert subprocess.check_output(command, text=True, timeout=60).startswith("Kubernetes v1.34.3+")
+
+
+@pytest.mark.parametrize("value", ["false", "raw"])
+def test_another_value_of_version_is_reported_as_ignored(value, assets, tmp_path):
+    command = (assets / "kube-apiserver", f"--version={value}", f"--cert-dir={tmp_path}", "--secure-port=0")
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    assert (done.stdout, done.stderr.splitlines()[0]) == ("", "ignored: --version")

@@ -94,7 +94,7 @@ def run_apiserver(flags: Mapping[str, Sequence[str]]) -> None:
     from kajitori.kit.version import with_own_version
 
     implemented, others = checked(flags)
-    if "version" in flags:
+    if flags.get("version", [""])[-1] == "true":
         sys.stdout.write(f"Kubernetes {with_own_version(features_of(implemented))}\n")
         return
     ignored = [name for name in others if name not in _OWN]
