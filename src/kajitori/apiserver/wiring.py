@@ -99,15 +99,14 @@ log = logging.getLogger(__name__)
 
 _CSR = certificates.CERTIFICATE_SIGNING_REQUEST
 _CLAIM, _TEMPLATE = dynamic_resources.RESOURCE_CLAIM, dynamic_resources.RESOURCE_CLAIM_TEMPLATE
-_NODES = (core.NODE.group, core.NODE.plural)
-_SERVICES = core.SERVICE.group, core.SERVICE.plural
+_HooksByKind = Mapping[tuple[str, str], Sequence[RestHooks]]
 CLUSTER_ISSUER = default_issuer(CLUSTER_DOMAIN)
 
 
 class Simulation(SimulatedStreams, Measuring, Protocol):
     """Stands in for the kubelets of a test cluster."""
 
-    def hooks(self) -> Mapping[tuple[str, str], Sequence[RestHooks]]:
+    def hooks(self) -> _HooksByKind:
         """Checks of the objects that configure it."""
 
 
@@ -177,7 +176,7 @@ class Security:
     unlisted: Mapping[HandlerKey, Handler]
     path_handlers: Mapping[str, Handler]
     aggregation: Aggregation
-    hooks: Mapping[tuple[str, str], Sequence[RestHooks]]
+    hooks: _HooksByKind
     server_address: str
     user_headers: tuple[str, ...]
     anonymous_paths: frozenset[str] | None
@@ -319,7 +318,6 @@ def build(
     }
     if config.has_gateways:
         loops["the Gateway API"] = partial(custom.include, gateway_definitions())
-    simulated_hooks = simulation.hooks() if simulation else {}
     return Security(
         access=access,
         plugins=(plugins,),
@@ -327,19 +325,21 @@ def build(
         unlisted=Explanations(objects, authorizer, relay).handlers(),
         path_handlers=IssuerDiscovery(keys, config.issuers[0]).path_handlers(),
         aggregation=aggregation,
-        hooks={
-            **_hooks_of(authorizer, roles),
-            **simulated_hooks,
-            **_policy_hooks(objects, registry, authorizer),
-            (_CLAIM.group, _CLAIM.plural): [ClaimHooks(objects, authorizer)],
-            (_TEMPLATE.group, _TEMPLATE.plural): [TemplateHooks(objects)],
-            _SERVICES: [*simulated_hooks.get(_SERVICES, ()), services],
-            (definitions.CRD.group, definitions.CRD.plural): [custom],
-            _NODES: [*simulated_hooks.get(_NODES, ()), NodeRemovalHooks(authorizer)],
-            (_CSR.group, _CSR.plural): [SigningRequestHooks()],
-            (_CSR.group, "podcertificaterequests"): [PodCertificateHooks(authorizer, clock)],
-            (_CLAIM.group, "devicetaintrules"): [TaintRuleHooks(clock)],
-        },
+        hooks=_joined(
+            simulation.hooks() if simulation else {},
+            _hooks_of(authorizer, roles),
+            _policy_hooks(objects, registry, authorizer),
+            {
+                (_CLAIM.group, _CLAIM.plural): [ClaimHooks(objects, authorizer)],
+                (_TEMPLATE.group, _TEMPLATE.plural): [TemplateHooks(objects)],
+                (core.SERVICE.group, core.SERVICE.plural): [services],
+                (definitions.CRD.group, definitions.CRD.plural): [custom],
+                (core.NODE.group, core.NODE.plural): [NodeRemovalHooks(authorizer)],
+                (_CSR.group, _CSR.plural): [SigningRequestHooks()],
+                (_CSR.group, "podcertificaterequests"): [PodCertificateHooks(authorizer, clock)],
+                (_CLAIM.group, "devicetaintrules"): [TaintRuleHooks(clock)],
+            },
+        ),
         server_address=with_port(config.advertised_address, config.port),
         user_headers=tuple({*STANDARD.all, *config.authentication.trust.headers.all}),
         anonymous_paths=config.authentication.anonymous.paths,
@@ -426,7 +426,12 @@ def _access(
     return Access(settings, config.authorization, trust, tokens, accounts.remembered, own, in_memory, clock)
 
 
-def _hooks_of(authorizer: Authorizer, roles: RbacAuthorizer) -> Mapping[tuple[str, str], Sequence[RestHooks]]:
+def _joined(*parts: _HooksByKind) -> _HooksByKind:
+    """The hooks of each kind run in the order of the parts."""
+    return {kind: [hook for each in parts for hook in each.get(kind, ())] for part in parts for kind in part}
+
+
+def _hooks_of(authorizer: Authorizer, roles: RbacAuthorizer) -> _HooksByKind:
     hooks: dict[tuple[str, str], Sequence[RestHooks]] = {}
     for resource in (rbac.ROLE, rbac.CLUSTER_ROLE):
         hooks[resource.group, resource.plural] = [RoleHooks(resource, authorizer, roles)]
@@ -435,9 +440,7 @@ def _hooks_of(authorizer: Authorizer, roles: RbacAuthorizer) -> Mapping[tuple[st
     return hooks
 
 
-def _policy_hooks(
-    objects: Objects, registry: Registry, authorizer: Authorizer
-) -> Mapping[tuple[str, str], Sequence[RestHooks]]:
+def _policy_hooks(objects: Objects, registry: Registry, authorizer: Authorizer) -> _HooksByKind:
     hooks: dict[tuple[str, str], Sequence[RestHooks]] = {}
     for resource in POLICIES:
         hooks[resource.group, resource.plural] = [PolicyHooks(resource, registry, authorizer)]
