@@ -22,6 +22,11 @@ _PULLS = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying a
 _STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
 
 
+def _has_changed(annotation: str, obj: Object, old: Object | None) -> bool:
+    """An invalid value that is already stored must not block other updates."""
+    return annotations_of(obj).get(annotation) != annotations_of(old or {"metadata": {}}).get(annotation)
+
+
 class _RuleCheck(RestHooks):
     """Rejects invalid rules, so that no test continues without them."""
 
@@ -40,14 +45,14 @@ class _RuleCheck(RestHooks):
 
 class _LoadCheck(RestHooks):
     def settle(self, obj: Object, old: Object | None) -> None:
-        if load_of(obj) is None:
+        if load_of(obj) is None and _has_changed(LOAD, obj, old):
             why = f"must be a whole number of requests per second, from 0 to {LOAD_MAX}"
             raise Invalid.of("", "Service", name_of(obj), [forbidden(f"metadata.annotations[{LOAD}]", why)])
 
 
 class _FailureCheck(RestHooks):
     def settle(self, obj: Object, old: Object | None) -> None:
-        if FAILURE in annotations_of(obj) and not failure_of(obj):
+        if FAILURE in annotations_of(obj) and not failure_of(obj) and _has_changed(FAILURE, obj, old):
             why = f"must be {' or '.join(FAILURES)}; remove the annotation to recover the node"
             raise Invalid.of("", "Node", name_of(obj), [forbidden(f"metadata.annotations[{FAILURE}]", why)])
 
