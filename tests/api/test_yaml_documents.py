@@ -76,7 +76,17 @@ def test_alias_bomb_is_rejected(item: bytes) -> None:
         load_yaml(b"\n".join(lines))
 
 
-@pytest.mark.parametrize("parser", [yaml.CSafeLoader, yaml.SafeLoader])
+PARSERS = [yaml.CSafeLoader, yaml_documents._PythonParser]
+
+
+@pytest.mark.parametrize("parser", PARSERS)
+def test_a_tab_may_separate_tokens(parser: type, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(yaml_documents, "_Parser", parser)
+    text = 'a:\t1\nb: \t "x"\t\nc: y2\t# why\nd:\t\n  e: [1,\t2,\n\t3]\n'
+    assert load_yaml(text) == {"a": 1, "b": "x", "c": "y2", "d": {"e": [1, 2, 3]}}
+
+
+@pytest.mark.parametrize("parser", PARSERS)
 @pytest.mark.parametrize(
     ("text", "message"),
     [

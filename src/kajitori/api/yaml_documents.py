@@ -30,7 +30,18 @@ _NODE_COST = 8
 _REPEATED_MAX = 1000
 """The largest number of repeated keys in a message; a body can have a million."""
 
-_Parser: type = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+
+class _PythonParser(yaml.SafeLoader):
+    """For a platform without libyaml. Like libyaml, it accepts tabs between tokens, but not as indentation."""
+
+    def scan_to_next_token(self) -> None:
+        super().scan_to_next_token()
+        while self.peek() == "\t" and (self.flow_level or not self.allow_simple_key):
+            self.forward()
+            super().scan_to_next_token()
+
+
+_Parser: type = getattr(yaml, "CSafeLoader", _PythonParser)
 _BaseDumper: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
 _TAG = "tag:yaml.org,2002:"
 _INT = re.compile(r"[-+]?(0b[0-1_]+|0o?[0-7_]+|0x[0-9a-fA-F_]+|0|[1-9][0-9_]*)")
