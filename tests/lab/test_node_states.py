@@ -21,6 +21,7 @@ spec: {selector: {kajitori.dev/workload: pod}, ports: [{port: 1}]}}"""
 CASES = {
     "plain": {},
     "first among equals": {"tieBreak": "first"},
+    "one node": {"nodes": [{"cpu": 32, "memory": "64Gi"}]},
     "reservations": {"policies": ["easy"]},
     "node failure": {"events": [{"at": "5m", "fail": "a", "count": 1, "for": "10m"}]},
     "soft taint": {"nodes": [NODES[0] | {"taints": [{"key": "a", "effect": "PreferNoSchedule"}]}, NODES[1]]},

@@ -12,29 +12,11 @@ import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-import numpy as np
-
 from kajitori.lab.queues.built_in import QUEUE_POLICIES
+from tools.benchmarks.lib.swf_traces import replay_of, write_trace
 from tools.harness.measured_cluster import Measurement
 
 TARGET_S_PER_JOB = 60 / 100_000
-
-
-def _write_trace(path: Path, jobs: int, cpus: int, load: float) -> None:
-    """A quarter of the jobs are serial, and most others take a power of two. Estimates are up to five times longer."""
-    rng = np.random.default_rng(1)
-    exponents = rng.triangular(1, 1, np.log2(cpus), jobs)
-    sizes = np.where(rng.random(jobs) < 0.75, 2 ** np.rint(exponents), np.rint(2**exponents)).clip(1, cpus)
-    sizes[rng.random(jobs) < 0.25] = 1
-    runs_s = np.ceil(rng.lognormal(6.5, 2, jobs).clip(1, 18 * 3600))
-    estimates_s = np.ceil(runs_s * rng.uniform(1, 5, jobs) / 300) * 300
-    arrivals_s = np.rint(rng.exponential((sizes * runs_s).mean() / cpus / load, jobs).cumsum())
-    rows = np.column_stack([arrivals_s, runs_s, sizes, estimates_s, rng.zipf(1.3, jobs) % 200 + 1]).astype(int).tolist()
-    lines = (
-        f"{number} {arrival} -1 {run} {size} -1 -1 {size} {estimate} -1 1 {user} 1 -1 1 -1 -1 -1\n"
-        for number, (arrival, run, size, estimate, user) in enumerate(rows, 1)
-    )
-    path.write_text(f"; MaxProcs: {cpus}\n{''.join(lines)}")
 
 
 def _children_cpu_s() -> float:
@@ -54,13 +36,8 @@ def main() -> None:
     with TemporaryDirectory(prefix="kajitori-bench-") as name:
         folder = Path(name)
         if not options.trace:
-            _write_trace(folder / "jobs.swf", options.jobs, options.nodes * options.cpus, options.load)
-        trace = str(options.trace.resolve() if options.trace else "jobs.swf")
-        experiment = {
-            "nodes": [{"count": options.nodes, "cpu": options.cpus, "pods": options.cpus, "memory": "1Pi"}],
-            "workload": [{"trace": trace, "format": "swf", "count": options.jobs}],
-            "jobProgress": {"resume": True},
-        }
+            write_trace(folder / "jobs.swf", options.jobs, options.nodes * options.cpus, options.load)
+        experiment = replay_of(options.trace or folder / "jobs.swf", options.jobs, options.nodes, options.cpus)
         (folder / "experiment.yaml").write_text(json.dumps(experiment))
         for policy in options.policy or QUEUE_POLICIES:
             before_s, command = _children_cpu_s(), (sys.executable, "-m", "kajitori", "lab", "run", "experiment.yaml")

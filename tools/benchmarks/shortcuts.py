@@ -30,6 +30,7 @@ WORKLOADS = {
     "dns-responses": "queries",
     "forks": "start",
     "node-states": "trace",
+    "pod-slots": "gangs",
     "route-encoding": "routes",
     "row-cache": "backlog",
     "shared-parts": "rollout",

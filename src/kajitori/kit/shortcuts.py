@@ -18,6 +18,7 @@ NAMES = (
     "dns-responses",
     "forks",
     "node-states",
+    "pod-slots",
     "route-encoding",
     "row-cache",
     "shared-parts",

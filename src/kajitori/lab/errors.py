@@ -35,7 +35,7 @@ class failing_as:
 
 def check_ran(method: Callable[[T], object], argument: T) -> None:
     """Call a method whose result is not used. Raises TypeError if the call did not run its body."""
-    if isinstance(result := method(argument), Coroutine | Generator):
+    if (result := method(argument)) is not None and isinstance(result, Coroutine | Generator):
         result.close()
         raise TypeError(f"{method.__name__}() did not run: define it without `async` and `yield`")
 

@@ -182,12 +182,16 @@ class Profile:
         return cluster.nodes.names[self._scorer.winner(pod, cluster, feasible)] if np.count_nonzero(feasible) else ""
 
     def totals(self, pod: PodView, cluster: Cluster) -> tuple[list[float], list[str]]:
-        """Each node's score, or minus infinity where the pod does not fit; and the plugins that gave scores."""
+        """Each node's score, or minus infinity where the pod does not fit; and the plugins that gave scores.
+
+        A cluster's only node needs no score, and gets 0.
+        """
         try:
             feasible = self.judge(pod, cluster).feasible
         except Rejected:
             return [-np.inf] * cluster.nodes.rows, []
-        parts = self._scorer.weighted(pod, cluster, feasible) if np.count_nonzero(feasible) else {}
+        needs_scores = cluster.nodes.rows > 1 and np.count_nonzero(feasible)
+        parts = self._scorer.weighted(pod, cluster, feasible) if needs_scores else {}
         return np.where(feasible, sum(parts.values()), -np.inf).tolist(), list(parts)
 
     def judge(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:

@@ -7,6 +7,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import dns.message
 import orjson
@@ -14,12 +15,14 @@ import uvloop
 
 from kajitori import lab
 from kajitori.lab.engine.simulation import simulate
+from kajitori.lab.inputs.experiment import Experiment
 from kajitori.network.envoy.xds.route_encoding import RouteEncoder
 from kajitori.testing.pool import ClusterPool
 from tools.benchmarks.apiserver import everyday
 from tools.benchmarks.apiserver.load import Load
 from tools.benchmarks.controlplane import deployments, drain
 from tools.benchmarks.controlplane.workloads import deployment
+from tools.benchmarks.lib.swf_traces import replay_of, write_trace
 from tools.benchmarks.lib.work import until
 from tools.benchmarks.network import dns as dns_bench
 from tools.harness import control_planes
@@ -150,7 +153,17 @@ def trace(jobs: int = 30_000) -> Costs:
         "duration": {"exponential": "10m"},
         "cpu": {"choice": [1, 2, 4, 8, 16]},
     }
-    experiment = lab.load({"nodes": [{"count": 8, "cpu": 16}], "workload": [workload], "policies": ["fifo"]})
+    return _cost(lab.load({"nodes": [{"count": 8, "cpu": 16}], "workload": [workload], "policies": ["fifo"]}), jobs)
+
+
+def gangs(jobs: int = 30_000) -> Costs:
+    """The jobs of `./run bench queues`, under the queue policy `las`."""
+    with TemporaryDirectory(prefix="kajitori-bench-") as folder:
+        write_trace(path := Path(folder, "jobs.swf"), jobs, 8 * 16, 0.8)
+        return _cost(lab.load(replay_of(path, jobs, 8, 16) | {"policies": ["las"]}), jobs)
+
+
+def _cost(experiment: Experiment, jobs: int) -> Costs:
     began_s = time.process_time()
     simulate(experiment, experiment.policies[0], 1, lambda _: None)
     return {"laboratory, µs per job": (time.process_time() - began_s) / jobs * 1e6}
@@ -158,7 +171,7 @@ def trace(jobs: int = 30_000) -> Costs:
 
 WORKLOADS: dict[str, Callable[[], Costs]] = {
     each.__name__: each
-    for each in (requests, watches, creation, rollout, backlog, services, start, queries, routes, trace)
+    for each in (requests, watches, creation, rollout, backlog, services, start, queries, routes, trace, gangs)
 }
 
 if __name__ == "__main__":

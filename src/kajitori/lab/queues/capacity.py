@@ -12,9 +12,13 @@ from functools import partial, reduce
 
 import numpy as np
 
-from kajitori.api.objects.gpus import GPU, GPU_MILLI, WHOLE
+from kajitori.api.objects.gpus import GPU_MILLI
+from kajitori.kit import shortcuts
+from kajitori.kit.cache import BoundedCache
 from kajitori.lab.demand import request_of
 from kajitori.lab.jobs import Size
+from kajitori.lab.queues.amounts import Amounts, Placed, allocatable_of, amount_of, free_of, merged
+from kajitori.lab.queues.slots import Slots
 from kajitori.scheduler.feasibility.resource_fit import ResourceFilter
 from kajitori.scheduler.framework import Cluster, Filter, Unschedulable
 from kajitori.scheduler.model.node_table import Column, Mask, NodeTable
@@ -23,10 +27,8 @@ from kajitori.scheduler.plugins.features import NodeDeclaredFeatures
 from kajitori.scheduler.plugins.node import NodeAffinity, NodeUnschedulable
 from kajitori.scheduler.plugins.taints import TaintToleration
 
-Amounts = Mapping[str, int]
-"""The amount of each resource. Whole GPUs and fractions are both under GPU_MILLI."""
-Placed = Sequence[tuple[PodView, str]]
-"""The pods of a job, each with its node."""
+KINDS_MAX = 256
+"""The kinds of pods whose slots are kept."""
 _NODE_RULES = (NodeUnschedulable, TaintToleration, NodeAffinity, NodeDeclaredFeatures)
 
 
@@ -41,23 +43,11 @@ class Shape:
     """The names in `parts`."""
     pod: PodView
     """One of the pods. All have the same rules for nodes."""
+    kind: int
+    """Equal for shapes whose largest pods have the same requests and rules."""
     obstacle: str = ""
     revision: int = -1
     """The revision of the nodes for which `obstacle` holds."""
-
-
-def amount_of(requests: Mapping[str, int], resource: str) -> int:
-    return requests.get(resource, 0) + (requests.get(GPU, 0) * WHOLE if resource == GPU_MILLI else 0)
-
-
-def allocatable_of(nodes: NodeTable, resource: str) -> Column:
-    column = nodes.allocatable_of(resource)
-    return np.maximum(column, nodes.allocatable_of(GPU) * WHOLE) if resource == GPU_MILLI else column
-
-
-def free_of(nodes: NodeTable, resource: str) -> Column:
-    free = allocatable_of(nodes, resource) - nodes.requested_of(resource)
-    return free - nodes.requested_of(GPU) * WHOLE if resource == GPU_MILLI else free
 
 
 class Capacity:
@@ -110,18 +100,44 @@ class Shapes:
         self._rules = [plugin for plugin in filters if isinstance(plugin, _NODE_RULES)]
         self._resources = next((plugin for plugin in filters if isinstance(plugin, ResourceFilter)), None)
         self._known: dict[Hashable, Shape] = {}
+        self._kinds: dict[Hashable, int] = {}
+        self._slots: BoundedCache[int, Slots] = BoundedCache(KINDS_MAX)
+        self._counts_slots, self._revision = shortcuts.is_on("pod-slots"), -1
 
     def of(self, pods: Sequence[PodView]) -> Shape:
         key = *_rules_key(pods[0]), bool(pods[0].spec.get("schedulingGates")), *[pod.requests_key for pod in pods]
         if (shape := self._known.get(key)) is None:
             requests = [request_of(pod.requests) for pod in pods]
             counts = Counter(self._resources.asked(pod) if self._resources else (("pods", 1),) for pod in pods)
-            parts = [(_merged(dict(asked)), count) for asked, count in counts.items()]
+            parts = [(merged(dict(asked)), count) for asked, count in counts.items()]
             parts.sort(key=lambda part: [-part[0].get(resource, 0) for resource in (GPU_MILLI, "cpu", "memory")])
             size = Size(*map(sum, zip(*(request[:3] for request in requests), strict=True)))
             resources = list({resource: None for amounts, _ in parts for resource in amounts})
-            shape = self._known[key] = Shape(parts, size, resources, pods[0])
+            kind = self._kinds.setdefault((*_rules_key(pods[0]), *parts[0][0].items()), len(self._kinds))
+            shape = self._known[key] = Shape(parts, size, resources, pods[0], kind)
         return shape
+
+    def fits(self, shape: Shape, without: Sequence[Placed] = ()) -> bool:
+        """Whether the shape fits now, if the pods in `without` left."""
+        if self._counts_slots:
+            has_slots = self._slots_of(shape).total(without) >= shape.parts[0][1]
+            if not has_slots or len(shape.parts) == 1:
+                return has_slots
+        capacity = self.capacity(shape)
+        for placed in without:
+            capacity.change(placed, 1)
+        return capacity.fits()
+
+    def _slots_of(self, shape: Shape) -> Slots:
+        nodes = self._cluster.nodes
+        if self._revision != nodes.nodes_revision:
+            self._revision = nodes.nodes_revision
+            self._slots.clear()
+        if (slots := self._slots.get(shape.kind)) is None:
+            amounts, allowed = shape.parts[0][0], self._allowed(shape.pod)
+            slots = Slots(amounts, nodes, allowed, lambda: self.capacity(shape).slots(amounts))
+            self._slots[shape.kind] = slots
+        return slots
 
     def capacity(self, shape: Shape, *, empty: bool = False) -> Capacity:
         nodes = self._cluster.nodes
@@ -158,8 +174,3 @@ class Shapes:
 
 def _rules_key(pod: PodView) -> tuple[Hashable, ...]:
     return pod.node_rules, pod.tolerations_key, pod.required_features
-
-
-def _merged(requests: Mapping[str, int]) -> Amounts:
-    names = dict.fromkeys(GPU_MILLI if name == GPU else name for name in requests)
-    return {name: amount_of(requests, name) for name in names}

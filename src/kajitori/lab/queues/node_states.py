@@ -32,8 +32,8 @@ class _Known:
     """For the pods with one spec. Without `scores`, other plugins than those for resources score them too."""
 
     spec: Object
-    scores: dict[tuple[int, ...], float] | None = field(default_factory=dict)
-    """The scores by a node's row and its requested amounts; minus infinity where the pod does not fit."""
+    scores: dict[int, float] | None = field(default_factory=dict)
+    """The scores by a node's state; minus infinity where the pod does not fit."""
 
 
 class NodeStates:
@@ -42,7 +42,11 @@ class NodeStates:
         plugins = (*profile.filters, *profile.scores)
         self._is_on = shortcuts.is_on("node-states") and all(type(each) in PLUGINS for each in plugins)
         self._known: dict[int, _Known] = {}
-        self._size, self._revision = 0, -1
+        self._size, self._nodes_revision, self._revision = 0, -1, -1
+        self._numbers: dict[tuple[int, ...], int] = {}
+        """A number for each state: a node's row and its requested amounts."""
+        self._states: list[int] = []
+        """The state of each node."""
 
     def best_node(self, pod: PodView, among: Mask | None) -> str:
         """The same as `Profile.best_node`."""
@@ -71,16 +75,19 @@ class NodeStates:
 
     def _scores(self, pod: PodView) -> list[float] | None:
         nodes = self._cluster.nodes
-        if self._revision != nodes.nodes_revision or self._size > STATES_MAX:
-            self._known.clear()
-            self._size, self._revision = 0, nodes.nodes_revision
+        if self._nodes_revision != nodes.nodes_revision or self._size + len(self._numbers) > STATES_MAX:
+            self._known, self._numbers, self._states = {}, {}, [0] * nodes.rows
+            self._size, self._nodes_revision, self._revision = 0, nodes.nodes_revision, -1
         known = self._known.get(key := id(pod.spec["containers"]))
         if known is None or known.spec != pod.spec:
             known = self._known[key] = _Known(pod.spec)
         if known.scores is None:
             return None
-        columns = [column.tolist() for column in (*nodes.requested.values(), *nodes.scored.values())]
-        states = list(zip(range(nodes.rows), *columns, strict=True))
+        states, columns = self._states, (*nodes.requested.values(), *nodes.scored.values())
+        for row in nodes.rows_changed_since(self._revision):
+            state = row, *[column.item(row) for column in columns]
+            states[row] = self._numbers.setdefault(state, len(self._numbers))
+        self._revision = nodes.revision
         try:
             return [known.scores[state] for state in states]
         except KeyError:

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kajitori.lab.jobs import Size
-from kajitori.lab.queues.capacity import Capacity, Placed
+from kajitori.lab.queues.amounts import Placed
+from kajitori.lab.queues.capacity import Capacity
 from kajitori.lab.queues.node_states import NodeStates
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile

@@ -9,7 +9,8 @@ from typing import Any, ClassVar, Protocol
 
 from kajitori.api.objects.gpus import GPU_MILLI
 from kajitori.lab.jobs import NOTHING, Job, Size
-from kajitori.lab.queues.capacity import Placed, Shape, Shapes, allocatable_of
+from kajitori.lab.queues.amounts import Placed, allocatable_of
+from kajitori.lab.queues.capacity import Shape, Shapes
 from kajitori.lab.queues.placing import DELAYS, Placer, Reservation
 from kajitori.lab.queues.waiting import Waiting
 from kajitori.scheduler.core import SchedulingCore
@@ -87,7 +88,7 @@ class Queue:
 
     def first_of_tenants(self) -> list[Job]:
         """The first waiting job of each tenant, in the order of the ranks."""
-        return self._waiting.firsts.copy()
+        return self._waiting.first_of_tenants()
 
     def candidates(self) -> Iterator[Job]:
         """The waiting jobs in their order, without those that are known not to fit when their turn comes."""
@@ -211,7 +212,7 @@ class Queue:
         if min(self.free) >= 0:  # the running jobs fit together, so those before the first waiting one all stay
             passed = bisect_right(ranked, self._waiting.ordered[0][0], key=itemgetter(0))
             left = reduce(Size.plus, [each.size for _, each in ranked[passed:]], self.free)
-        for rank, _, job, shape in self._waiting.admitted(may_run, left.cpu_milli):
+        for rank, _, job, shape, _ in self._waiting.admitted(may_run, left.cpu_milli):
             pass_running(rank)
             if not left.covers(job.size):
                 continue
@@ -273,17 +274,12 @@ class Queue:
     def _fits(self, shape: Shape) -> bool:
         if not self._may_fit(shape):
             return False
-        if not (fits := self._shapes.capacity(shape).fits()):
+        if not (fits := self._shapes.fits(shape)):
             self._full.add(shape)
         return fits
 
     def _fits_without(self, shape: Shape, others: Sequence[Job]) -> bool:
-        if not others:
-            return self._fits(shape)
-        capacity = self._shapes.capacity(shape)
-        for other in others:
-            capacity.change(self._running[other], 1)
-        return capacity.fits()
+        return self._shapes.fits(shape, [self._running[each] for each in others]) if others else self._fits(shape)
 
     def _rank(self, job: Job) -> Any:
         rank = self._policy.rank(job)
@@ -333,7 +329,7 @@ class Queue:
         self._shares.clear()
         self._full.clear()
         changed = [job for shape, jobs in self._hidden.items() if not self._shapes.obstacle(shape) for job in jobs]
-        for shape, entries in self._waiting.by_shape.items():
+        for shape, entries in self._waiting.by_shape.of.items():
             changed += [entry[2] for entry in entries] if self._shapes.obstacle(shape) else []
         for job in sorted(changed, key=attrgetter("number")):
             pods = self._pods[job]

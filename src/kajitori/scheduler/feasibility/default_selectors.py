@@ -29,7 +29,7 @@ class DefaultSelectors(Tracker):
     def selector(self, pod: PodView) -> LabelSelector | None:
         """Selects the pods that share all of this pod's Services and its controller; None if it has neither."""
         owner = controller_of(pod.document) or {}
-        key = (pod.namespace, owner.get("kind"), owner.get("name"), *sorted(pod.labels.items()))
+        key = (pod.namespace, owner.get("kind"), owner.get("name"), pod.labels_key)
         if not shortcuts.is_on("default-selectors"):
             return self._find(pod, owner)
         if key not in self._known:

@@ -4,7 +4,6 @@ one of them for all, and only against sets with a label that the term requires.
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import chain
 
 from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.model.pod_view import PodView
@@ -31,7 +30,7 @@ class LabelSets:
 
     def count(self, row: int, pod: PodView, sign: int) -> None:
         """Count a pod that came to a row (+1) or left it (-1)."""
-        labels = (pod.namespace, pod.deleting, *chain.from_iterable(sorted(pod.labels.items())))
+        labels = pod.namespace, pod.deleting, pod.labels_key
         alike = self._sets.get(labels)
         if alike is None:
             alike = self._sets[labels] = _Alike(pod)

@@ -149,6 +149,11 @@ class NodeTable:
         found = self.requested.get(resource)
         return self.column() if found is None else found
 
+    def amounts_at(self, resource: str, row: int) -> tuple[int, int]:
+        """One node's allocatable and requested amounts."""
+        found = self._amounts.get(resource)
+        return (found[0].item(row), found[1].item(row)) if found else (0, 0)
+
     def _resource(self, resource: str) -> tuple[Column, Column]:
         if resource not in self._amounts:
             self._set_amounts(resource, self.column(), self.column())
@@ -176,6 +181,16 @@ class NodeTable:
     def nodes_revision(self) -> int:
         """Increases with every change of a node, but not with changes of its pods."""
         return self._node_log.revision
+
+    @property
+    def revision(self) -> int:
+        """Increases with every change of a node or of its pods."""
+        return self._log.revision
+
+    def rows_changed_since(self, revision: int) -> Collection[int]:
+        """All rows, if that was long ago or their number has changed."""
+        rows = self._log.since(revision)
+        return range(self.rows) if rows is None else set(rows)
 
     def value_id(self, key: str, value: str) -> int:
         """The number that stands for a value in the label's column, UNKNOWN if no node has it."""
@@ -298,13 +313,21 @@ class NodeTable:
         if sign > 0:
             if pod.priority < self.least_priority.item(row):
                 self.least_priority[row] = pod.priority
-        elif pod.priority == self.least_priority[row]:
-            self.least_priority[row] = min((p.priority for p in self.pods[row].values()), default=NO_PODS)
+        elif pod.priority == self.least_priority.item(row):
+            self._raise_least_priority(row, pod.priority)
         if pod.host_ports:
             self.host_ports[row] = {port for other in self.pods[row].values() for port in other.host_ports}
         self._log.note(row)
         for watcher in self._pod_watchers:
             watcher(row, pod, sign)
+
+    def _raise_least_priority(self, row: int, before: int) -> None:
+        least = NO_PODS
+        for pod in self.pods[row].values():
+            if pod.priority == before:
+                return
+            least = min(least, pod.priority)
+        self.least_priority[row] = least
 
     def _count_claims(self, pod: PodView, sign: int) -> None:
         for claim in pod.claims:

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any
 
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
@@ -79,7 +80,7 @@ class PodView:
         self.uid = uid_of(pod)
         self.name = name_of(pod)
         self.namespace = namespace_of(pod)
-        self.labels = dict(labels_of(pod))
+        self._set_labels(pod)
         self.spec: Object = pod["spec"]
         self._of_spec = spec_view(self.spec)
         self.priority: int = self.spec.get("priority") or 0
@@ -91,6 +92,11 @@ class PodView:
             if not self.spec.get(name):
                 vars(self).update(values)
 
+    def _set_labels(self, pod: Object) -> None:
+        self.labels = dict(labels_of(pod))
+        self.labels_key = tuple(chain.from_iterable(sorted(self.labels.items())))
+        """Equal for equal labels."""
+
     def renew(self, pod: Object) -> None:
         """Take another version of the document that asks for the same."""
         self.document, self.spec = pod, pod["spec"]
@@ -100,7 +106,7 @@ class PodView:
         view = object.__new__(PodView)
         vars(view).update(vars(self))
         view.renew(pod)
-        view.labels = dict(labels_of(pod))
+        view._set_labels(pod)
         return view
 
     def twin(self, pod: Object) -> "PodView":

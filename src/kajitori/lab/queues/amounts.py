@@ -1,0 +1,42 @@
+"""Requested and free amounts of resources, with whole GPUs and fractions of one counted together."""
+
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+
+from kajitori.api.objects.gpus import GPU, GPU_MILLI, WHOLE
+from kajitori.scheduler.model.node_table import Column, NodeTable
+from kajitori.scheduler.model.pod_view import PodView
+
+Amounts = Mapping[str, int]
+"""The amount of each resource. Whole GPUs and fractions are both under GPU_MILLI."""
+Placed = Sequence[tuple[PodView, str]]
+"""The pods of a job, each with its node."""
+
+
+def amount_of(requests: Mapping[str, int], resource: str) -> int:
+    return requests.get(resource, 0) + (requests.get(GPU, 0) * WHOLE if resource == GPU_MILLI else 0)
+
+
+def merged(requests: Mapping[str, int]) -> Amounts:
+    names = dict.fromkeys(GPU_MILLI if name == GPU else name for name in requests)
+    return {name: amount_of(requests, name) for name in names}
+
+
+def allocatable_of(nodes: NodeTable, resource: str) -> Column:
+    column = nodes.allocatable_of(resource)
+    return np.maximum(column, nodes.allocatable_of(GPU) * WHOLE) if resource == GPU_MILLI else column
+
+
+def free_of(nodes: NodeTable, resource: str) -> Column:
+    free = allocatable_of(nodes, resource) - nodes.requested_of(resource)
+    return free - nodes.requested_of(GPU) * WHOLE if resource == GPU_MILLI else free
+
+
+def free_at(nodes: NodeTable, resource: str, row: int) -> int:
+    """One entry of `free_of`."""
+    total, used = nodes.amounts_at(resource, row)
+    if resource == GPU_MILLI:
+        gpus, used_gpus = nodes.amounts_at(GPU, row)
+        return max(total, gpus * WHOLE) - used - used_gpus * WHOLE
+    return total - used
