@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 
 from kajitori.lab.jobs import Size
 from kajitori.lab.queues.amounts import Placed
@@ -14,6 +15,7 @@ from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.placements import Attempt
 
 DELAYS = "the job would delay the one that has a reservation"
+_decision = lru_cache(maxsize=4096)(Decision)
 
 
 @dataclass(slots=True)
@@ -67,7 +69,7 @@ class Placer:
 
     def _assume(self, pod: PodView, kept: Capacity | None) -> Attempt | None:
         if node := self._states.best_node(pod, kept.nodes_to_spare(pod) if kept else None):
-            attempt = Attempt(pod, self._profile, 0.0, decision=Decision(node))
+            attempt = Attempt(pod, self._profile, 0.0, decision=_decision(node))
             self._placements.assume(attempt)
             if attempt.node:
                 return attempt

@@ -1,7 +1,6 @@
 """The interface of queue policies, and the jobs and the cluster as they see them."""
 
 import math
-from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from functools import reduce
 from operator import attrgetter, itemgetter, ne
@@ -168,8 +167,7 @@ class Queue:
             started.append(job)
         fragmented: set[Shape] = set()
         ranked: list[tuple[Any, Job]] = []
-        while self._waiting.ordered:
-            ranked = ranked or sorted([(self._rank(job), job) for job in self._running], key=itemgetter(0))
+        while self._waiting.ordered and (ranked := ranked or self._threatened()):
             for job, shape, victims in self._selection(ranked, fragmented):
                 if not self.start(job, preempting=[each for each in victims if each in self._running]):
                     fragmented.add(shape)
@@ -189,11 +187,20 @@ class Queue:
             self._placed(while_running)
         self._engine.wake_at(time_s, while_running)
 
+    def _threatened(self) -> list[tuple[Any, Job]]:
+        """The running jobs that may have to yield, in the order of their ranks.
+
+        If the running jobs fit together, those before the first waiting one all stay.
+        """
+        first, all_fit = self._waiting.ordered[0][0], min(self.free) >= 0
+        ranked = [(rank, job) for job in self._running if (rank := self._rank(job)) > first or not all_fit]
+        return sorted(ranked, key=itemgetter(0))
+
     def _selection(
         self, ranked: list[tuple[Any, Job]], fragmented: set[Shape]
     ) -> Iterator[tuple[Job, Shape, list[Job]]]:
         """The waiting jobs that should run if only totals counted, each with the running jobs that it may preempt."""
-        left, passed, displaced = self.capacity, 0, set()
+        left, passed, displaced = reduce(Size.plus, [each.size for _, each in ranked], self.free), 0, set()
         chosen: list[tuple[Job, Shape, int]] = []
 
         def pass_running(until: Any) -> None:
@@ -209,9 +216,6 @@ class Queue:
         def may_run(shape: Shape) -> bool:
             return left.covers(shape.size) and shape not in fragmented
 
-        if min(self.free) >= 0:  # the running jobs fit together, so those before the first waiting one all stay
-            passed = bisect_right(ranked, self._waiting.ordered[0][0], key=itemgetter(0))
-            left = reduce(Size.plus, [each.size for _, each in ranked[passed:]], self.free)
         for rank, _, job, shape, _ in self._waiting.admitted(may_run, left.cpu_milli):
             pass_running(rank)
             if not left.covers(job.size):
@@ -222,7 +226,7 @@ class Queue:
             else:  # its start would fail, and the selection would begin again
                 fragmented.add(shape)
                 self.rejections[job] = FULL
-        if chosen and ranked:
+        if chosen:
             pass_running(ranked[-1][0])
         for job, shape, behind in chosen:
             yield (
@@ -288,9 +292,8 @@ class Queue:
             raise TypeError(f"rank() returned {rank!r}: return a number, or a tuple of numbers")
         return rank
 
-    def _count(self, job: Job, size: Size) -> None:
-        self.free = self.free.minus(size)
-        self._used[job.tenant] = self.used(job.tenant).plus(size)
+    def _count(self, job: Job, free: Size, used: Size) -> None:
+        self.free, self._used[job.tenant] = free, used
         self._shares.pop(job.tenant, None)
 
     # The engine calls the following methods; policies do not.
@@ -307,12 +310,12 @@ class Queue:
     def adopt(self, job: Job, placed: Placed) -> None:
         """Count a job that has its nodes."""
         self._running[job] = placed
-        self._count(job, job.size)
+        self._count(job, self.free.minus(job.size), self.used(job.tenant).plus(job.size))
 
     def forget(self, job: Job) -> None:
         """The job no longer waits or runs."""
         if self._running.pop(job, None):
-            self._count(job, NOTHING.minus(job.size))
+            self._count(job, self.free.plus(job.size), self.used(job.tenant).minus(job.size))
         elif pods := self._pods.pop(job, None):
             self.rejections.pop(job, None)
             if job not in self._waiting.entries:
