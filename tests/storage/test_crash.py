@@ -1,6 +1,6 @@
 """SIGKILL under load: every acknowledged write is still there, and the next process may open the store.
 
-`KAJITORI_KILLS` is the number of kills in the end-to-end suite, `KAJITORI_SEED` replays one run's choices.
+`KAJITORI_KILLS` adds a run with that many kills, `KAJITORI_SEED` replays one run's choices.
 """
 
 import asyncio
@@ -16,7 +16,7 @@ import pytest
 from kajitori.storage.interface import FIRST
 from kajitori.storage.sqlite import SqliteStorage
 
-KILLS = int(os.environ.get("KAJITORI_KILLS", "60"))
+KILLS = int(os.environ.get("KAJITORI_KILLS", "0"))
 SEED = int(os.environ.get("KAJITORI_SEED", "0"))
 CALLERS = 40
 # Puts, conditional puts and deletes as fast as possible, from many callers, with compaction in between. Every caller
@@ -58,10 +58,10 @@ State = tuple[int, str] | None
 
 
 def test_acknowledged_writes_survive_a_kill(tmp_path: Path):
-    kill_again_and_again(tmp_path / "state.db", 3, SEED or 1)
+    kill_again_and_again(tmp_path / "state.db", 10, SEED or 1)
 
 
-@pytest.mark.slow
+@pytest.mark.skipif(not KILLS, reason="a random seed: set KAJITORI_KILLS")
 def test_acknowledged_writes_survive_hundreds_of_kills(tmp_path: Path):
     kill_again_and_again(tmp_path / "state.db", KILLS, SEED or random.SystemRandom().randrange(1, 1 << 32))
 

@@ -24,7 +24,7 @@ from tests.support.storage.crash_disk import CrashDisk, CrashVfs
 pytestmark = pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 
 RUNS = 150
-MANY_RUNS = int(os.environ.get("KAJITORI_CRASHES", "1000"))
+MANY_RUNS = int(os.environ.get("KAJITORI_CRASHES", "0"))
 KEYS = [f"/pods/{n}" for n in range(8)]
 
 
@@ -167,7 +167,7 @@ def test_acknowledged_writes_survive_a_full_disk_then_power_loss(tmp_path: Path)
     assert max(load.acknowledged for load in loads) > 50
 
 
-@pytest.mark.slow
+@pytest.mark.skipif(not MANY_RUNS, reason="random seeds: set KAJITORI_CRASHES")
 def test_acknowledged_writes_survive_thousands_of_crashes(tmp_path: Path):
     begin = random.SystemRandom().randrange(1 << 40)
     for seed in range(begin, begin + MANY_RUNS):
