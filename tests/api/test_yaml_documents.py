@@ -84,6 +84,8 @@ def test_a_tab_may_separate_tokens(parser: type, monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(yaml_documents, "_Parser", parser)
     text = 'a:\t1\nb: \t "x"\t\nc: y2\t# why\nd:\t\n  e: [1,\t2,\n\t3]\n'
     assert load_yaml(text) == {"a": 1, "b": "x", "c": "y2", "d": {"e": [1, 2, 3]}}
+    assert load_yaml("one\ttwo\n") == "one\ttwo"
+    assert load_yaml("a: one \ttwo\t\n  three\n") == {"a": "one \ttwo three"}
 
 
 @pytest.mark.parametrize("parser", PARSERS)

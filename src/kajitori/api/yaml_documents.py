@@ -32,13 +32,20 @@ _REPEATED_MAX = 1000
 
 
 class _PythonParser(yaml.SafeLoader):
-    """For a platform without libyaml. Like libyaml, it accepts tabs between tokens, but not as indentation."""
+    """For a platform without libyaml. Tabs may separate tokens and words, as there, but may not indent."""
 
     def scan_to_next_token(self) -> None:
         super().scan_to_next_token()
         while self.peek() == "\t" and (self.flow_level or not self.allow_simple_key):
             self.forward()
             super().scan_to_next_token()
+
+    def scan_plain_spaces(self, indent: int, start_mark: yaml.Mark) -> Any:
+        blanks = []
+        while self.peek() in " \t":
+            blanks.append(self.peek())
+            self.forward()
+        return super().scan_plain_spaces(indent, start_mark) if self.peek() in "\r\n\x85\u2028\u2029" else blanks
 
 
 _Parser: type = getattr(yaml, "CSafeLoader", _PythonParser)
