@@ -4,7 +4,6 @@ from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
-_NAIVE_EPOCH = _EPOCH.replace(tzinfo=None)
 
 
 def utc_text(moment: datetime, precision: str) -> str:
@@ -30,7 +29,7 @@ def timestamp(seconds: float) -> str:
 @lru_cache(maxsize=8)
 def _timestamp(second: int) -> str:
     """The last text is kept, because all events within a second have the same one."""
-    return (_NAIVE_EPOCH + timedelta(0, second)).isoformat() + "Z"
+    return utc_text(datetime.fromtimestamp(second, UTC), "seconds")
 
 
 def micro_timestamp(seconds: float) -> str:

@@ -7,7 +7,6 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import dns.message
 import orjson
@@ -158,7 +157,7 @@ def trace(jobs: int = 30_000) -> Costs:
 
 def gangs(jobs: int = 30_000) -> Costs:
     """The jobs of `./run bench queues`, under the queue policy `las`."""
-    with TemporaryDirectory(prefix="kajitori-bench-") as folder:
+    with tempfile.TemporaryDirectory(prefix="kajitori-bench-") as folder:
         write_trace(path := Path(folder, "jobs.swf"), jobs, 8 * 16, 0.8)
         return _cost(lab.load(replay_of(path, jobs, 8, 16) | {"policies": ["las"]}), jobs)
 

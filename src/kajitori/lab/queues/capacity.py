@@ -14,7 +14,6 @@ import numpy as np
 
 from kajitori.api.objects.gpus import GPU_MILLI
 from kajitori.kit import shortcuts
-from kajitori.kit.cache import BoundedCache
 from kajitori.lab.demand import request_of
 from kajitori.lab.jobs import Size
 from kajitori.lab.queues.amounts import Amounts, Placed, allocatable_of, amount_of, free_of, merged
@@ -27,8 +26,6 @@ from kajitori.scheduler.plugins.features import NodeDeclaredFeatures
 from kajitori.scheduler.plugins.node import NodeAffinity, NodeUnschedulable
 from kajitori.scheduler.plugins.taints import TaintToleration
 
-KINDS_MAX = 256
-"""The kinds of pods whose slots are kept."""
 _NODE_RULES = (NodeUnschedulable, TaintToleration, NodeAffinity, NodeDeclaredFeatures)
 
 
@@ -101,8 +98,7 @@ class Shapes:
         self._resources = next((plugin for plugin in filters if isinstance(plugin, ResourceFilter)), None)
         self._known: dict[Hashable, Shape] = {}
         self._kinds: dict[Hashable, int] = {}
-        self._slots: BoundedCache[int, Slots] = BoundedCache(KINDS_MAX)
-        self._counts_slots, self._revision = shortcuts.is_on("pod-slots"), -1
+        self._counts_slots = shortcuts.is_on("pod-slots")
 
     def of(self, pods: Sequence[PodView]) -> Shape:
         key = *_rules_key(pods[0]), bool(pods[0].spec.get("schedulingGates")), *[pod.requests_key for pod in pods]
@@ -120,7 +116,8 @@ class Shapes:
     def fits(self, shape: Shape, without: Sequence[Placed] = ()) -> bool:
         """Whether the shape fits now, if the pods in `without` left."""
         if self._counts_slots:
-            has_slots = self._slots_of(shape).total(without) >= shape.parts[0][1]
+            slots: Slots = self._cluster.nodes.while_nodes_stay((self, shape.kind), partial(self._slots, shape))
+            has_slots = slots.total(without) >= shape.parts[0][1]
             if not has_slots or len(shape.parts) == 1:
                 return has_slots
         capacity = self.capacity(shape)
@@ -128,16 +125,11 @@ class Shapes:
             capacity.change(placed, 1)
         return capacity.fits()
 
-    def _slots_of(self, shape: Shape) -> Slots:
-        nodes = self._cluster.nodes
-        if self._revision != nodes.nodes_revision:
-            self._revision = nodes.nodes_revision
-            self._slots.clear()
-        if (slots := self._slots.get(shape.kind)) is None:
-            amounts, allowed = shape.parts[0][0], self._allowed(shape.pod)
-            slots = Slots(amounts, nodes, allowed, lambda: self.capacity(shape).slots(amounts))
-            self._slots[shape.kind] = slots
-        return slots
+    def _slots(self, shape: Shape) -> Slots:
+        amounts = shape.parts[0][0]
+        return Slots(
+            amounts, self._cluster.nodes, self._allowed(shape.pod), lambda: self.capacity(shape).slots(amounts)
+        )
 
     def capacity(self, shape: Shape, *, empty: bool = False) -> Capacity:
         nodes = self._cluster.nodes

@@ -292,8 +292,9 @@ class Queue:
             raise TypeError(f"rank() returned {rank!r}: return a number, or a tuple of numbers")
         return rank
 
-    def _count(self, job: Job, free: Size, used: Size) -> None:
-        self.free, self._used[job.tenant] = free, used
+    def _count(self, job: Job, size: Size) -> None:
+        self.free = self.free.minus(size)
+        self._used[job.tenant] = self.used(job.tenant).plus(size)
         self._shares.pop(job.tenant, None)
 
     # The engine calls the following methods; policies do not.
@@ -310,12 +311,12 @@ class Queue:
     def adopt(self, job: Job, placed: Placed) -> None:
         """Count a job that has its nodes."""
         self._running[job] = placed
-        self._count(job, self.free.minus(job.size), self.used(job.tenant).plus(job.size))
+        self._count(job, job.size)
 
     def forget(self, job: Job) -> None:
         """The job no longer waits or runs."""
         if self._running.pop(job, None):
-            self._count(job, self.free.plus(job.size), self.used(job.tenant).minus(job.size))
+            self._count(job, NOTHING.minus(job.size))
         elif pods := self._pods.pop(job, None):
             self.rejections.pop(job, None)
             if job not in self._waiting.entries:
