@@ -137,6 +137,20 @@ def test_the_exit_code_selects_the_case(code, case):
     assert (cause.check, cause.case, cause.parameters["code"]) == ("container-exit", case, str(code))
 
 
+@pytest.mark.parametrize(("reason", "code"), [("Unknown", 255), ("ContainerStatusUnknown", 137)])
+def test_a_container_that_was_lost_with_its_node_has_not_crashed(reason, code):
+    ended = {"reason": reason, "exitCode": code, "finishedAt": "2100-01-01T00:00:00Z"}
+    restarted = with_status(state={"running": {}}, ready=True, restartCount=4, lastState={"terminated": ended})
+    restarted["spec"]["containers"][0]["livenessProbe"] = {"tcpSocket": {"port": 80}}
+    (cause,) = runtime_causes(restarted, [warning("Unhealthy", "Liveness probe failed: refused", "app")])
+    assert (cause.category, cause.case, cause.state) == ("node", "lost", "progressing")
+    assert "logs of node n " in cause.fix
+
+    failed = with_status(state={"terminated": ended})
+    failed["spec"]["restartPolicy"], failed["status"]["phase"] = "Never", "Failed"
+    assert [(each.case, each.state) for each in runtime_causes(failed, [])] == [("lost", "broken")]
+
+
 @pytest.mark.parametrize(
     ("images", "beginning"),
     [

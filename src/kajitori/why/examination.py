@@ -133,7 +133,7 @@ class Examination:
         if is_healthy(pod) and not has_restarted(pod, view.now_s):
             return owner, is_deleting(pod), *conditions
         states = [
-            (*each.state, each.waiting.get("reason"), (each.failure(view.now_s) or {}).get("exitCode"))
+            (*each.state, each.waiting.get("reason"), (each.unexpected_end(view.now_s) or {}).get("exitCode"))
             for each in containers(pod)
         ]
         lost_node = ""

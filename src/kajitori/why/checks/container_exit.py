@@ -2,9 +2,10 @@
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.facts.containers import Container, containers, run_time_s
+from kajitori.why.facts.containers import Container, containers, is_lost, run_time_s
 from kajitori.why.facts.errors import KNOWN_ERRORS, Failure, failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.status import GRACE_S, status_of
@@ -43,11 +44,26 @@ _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) f
     ),
     logged=Text("", _EXITED + "{gist}", "correct what the log reports; " + _LOG),
     silent=Text("", _EXITED, _LOG),
+    lost=Text(
+        "ContainerLost",
+        "container {container} (restarts: {restarts}) ended without an exit code of its own, "
+        "as happens when its node is restarted",
+        "if nobody restarted the node or the cluster, check the logs of node {node} and of its container runtime",
+        "node",
+    ),
 )
 async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
-        ended = each.failure(view.now_s)
+        ended = each.unexpected_end(view.now_s)
         if not ended or ended.get("reason") in ("StartError", "ContainerCannotRun") or status_of(pod).get("reason"):
+            continue
+        if is_lost(ended):
+            yield Finding(
+                "lost",
+                {"container": each.name, "restarts": each.restarts, "node": node_name(pod)},
+                [each.exit_evidence(ended)],
+                state="broken" if phase(pod) == "Failed" else "progressing",
+            )
             continue
         log, failure, code = await log_of(each, view), await failure_of(each, view), ended.get("exitCode") or 0
         assert failure is not None

@@ -17,6 +17,8 @@ RECENT_S = 600
 _RESPONSES = ("HTTP response", "statuscode")
 _STOPPED = (0, 1, 2, 130, 137, 143)
 """The exit codes of a process that the kubelet has stopped; npm and others exit with 1 on SIGTERM."""
+_LOST = ("Unknown", "ContainerStatusUnknown")
+"""The reasons that containerd and the kubelet give for a container that is gone without an exit code."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +65,11 @@ class Container:
         )
 
     def failure(self, now_s: float) -> Object | None:
+        """The unexpected end of its process. A lost container has not failed, and its log shows no cause."""
+        ended = self.unexpected_end(now_s)
+        return None if ended and is_lost(ended) else ended
+
+    def unexpected_end(self, now_s: float) -> Object | None:
         """The terminated state of a run that should not have ended: the current one, or a recent one."""
         if ended := self.state.get("terminated"):
             is_service = not self.is_init and self.pod["spec"].get("restartPolicy", "Always") == "Always"
@@ -155,7 +162,12 @@ def has_restarted(pod: Object, now_s: float) -> bool:
     every = (*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ()))
     if not any(each.get("restartCount") for each in every):  # a scan asks this for every pod
         return False
-    return any(each.restarts and each.is_running and each.failure(now_s) for each in containers(pod))
+    return any(each.restarts and each.is_running and each.unexpected_end(now_s) for each in containers(pod))
+
+
+def is_lost(ended: Object) -> bool:
+    """Whether the container disappeared, as in a reboot. Its exit code is then made up."""
+    return ended.get("reason") in _LOST
 
 
 def run_time_s(ended: Object) -> float | None:
