@@ -9,6 +9,7 @@ import pytest
 
 from kajitori import lab
 from kajitori.lab.engine.simulation import RunFailed
+from kajitori.lab.output.tables import shown_metrics
 from tests.support.lab import simulated
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "lab"
@@ -279,3 +280,9 @@ def test_the_examples_show_their_subjects():
     assert max(others) < fifo / 2 < math.inf
     fixed, autoscaled = means("autoscaling.yaml", "wait_mean_s", "fixed", "descheduled")
     assert autoscaled < fixed / 4
+
+
+def test_the_table_shows_the_wait_of_jobs_if_they_have_several_pods():
+    assert "job_wait_mean_s" in shown_metrics({"default": [simulated(INTERRUPTED, jobProgress={"resume": True})]}, ())
+    single = simulated({"nodes": [{"cpu": 1}], "workload": [{"count": 2, "cpu": 1, "duration": "10s"}]})
+    assert {"wait_mean_s", "job_wait_mean_s"}.intersection(shown_metrics({"default": [single]}, ())) == {"wait_mean_s"}

@@ -25,8 +25,9 @@ _TITLES = {
         for name, label in _LABELS.items()
         for kind in ("allocated", "utilization")
     },
-    **{f"wait_{kind}_s": f"{kind} wait (s)" for kind in ("mean", "p50", "p95", "p99", "max")},
+    **{f"wait_{kind}_s": f"{kind} pod wait (s)" for kind in ("mean", "p50", "p95", "p99", "max")},
     **{f"completion_{kind}_s": f"{kind} completion (s)" for kind in ("mean", "p50", "p95", "p99")},
+    "job_wait_mean_s": "mean job wait (s)",
     "bounded_slowdown_mean": "bounded slowdown",
     "jobs_unfinished": "unfinished jobs",
     "nodes_used": "nodes in use",
@@ -141,6 +142,8 @@ def shown_metrics(runs: ByPolicy, chosen: Sequence[str]) -> list[str]:
     usual += _USUAL
     every = [run for each in runs.values() for run in each]
     if not is_filling(runs):
+        has_several_pods = any(run.metrics["pods"] > run.metrics["jobs"] for run in every)
+        usual += ["job_wait_mean_s"] if has_several_pods else []
         usual += ["completion_mean_s", "bounded_slowdown_mean", "jobs_unfinished", "lost_work_percent"]
     usual += ["deadlines", "deadlines_met"]
     usual += ["node_hours"] if any(np.ptp(run.timeline["nodes"]) for run in every) else []
