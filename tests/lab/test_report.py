@@ -173,7 +173,7 @@ def test_a_sweep_has_a_joint_table_and_figure(tmp_path):
     with pytest.raises(KeyError, match="2 points have nodes=2"):
         results.at(nodes=2)
     (figure,) = results.figures()
-    assert {"bestfit, length=10s", "nodes (log scale)", "Max wait (minutes)"} <= set(texts_of(figure))
+    assert {"bestfit, length=10s", "nodes (log scale)", "Max pod wait (minutes)"} <= set(texts_of(figure))
     short, long = data_lines(figure)
     assert long[:, 1] == pytest.approx(6 * short[:, 1]) and long[0, 1] / long[1, 1] == pytest.approx(420 / 180)
     assert 'href="points/6/report.html"' in (tmp_path / "out" / "report.html").read_text()
@@ -232,6 +232,17 @@ def test_pdf_figures_are_reproducible_and_embed_their_font(tmp_path):
     assert b"/MediaBox [ 0 0 240 " in pdf and b"/FontFile2" in pdf and not re.search(b"/Type3|CreationDate", pdf)
     lab.run(BUSY, seeds=[1], out=tmp_path / "a", progress=False)
     assert not list((tmp_path / "a").rglob("*.pdf"))
+
+
+@pytest.mark.filterwarnings("error")
+def test_characters_without_a_font_cause_one_warning(tmp_path, caplog, monkeypatch):
+    fonts = pytest.importorskip("matplotlib.font_manager").fontManager
+    monkeypatch.setattr(fonts, "ttflist", [font for font in fonts.ttflist if font.name == "DejaVu Sans"])
+    pytest.importorskip("kajitori.lab.output.pdf")._warn_of_missing_font.cache_clear()
+    tenants = [{"tenant": f"研究室{number}", "cpu": 1, "duration": "1m"} for number in range(3)]
+    experiment = {"nodes": [{"cpu": 1}], "workload": tenants, "report": {"pdf": True, "figures": ["fairness"]}}
+    lab.run(experiment, out=tmp_path, jobs=1, progress=False)
+    assert caplog.text.count("no installed font") == 1
 
 
 def test_only_pdf_needs_matplotlib(tmp_path, monkeypatch, capsys):

@@ -1,9 +1,11 @@
 """A drawing as PDF. matplotlib writes the file and embeds its own font, so that it is the same on every machine."""
 
 import io
+import logging
+import warnings
 from functools import cache
 
-from matplotlib import font_manager, rc_context, rcParamsDefault
+from matplotlib import font_manager, get_cachedir, rc_context, rcParamsDefault
 from matplotlib.figure import Figure
 from matplotlib.patches import PathPatch, Polygon
 from matplotlib.textpath import TextPath
@@ -19,7 +21,8 @@ _ALIGNMENT = {"start": "left", "middle": "center", "end": "right"}
 def as_pdf(drawing: Drawing) -> bytes:
     """The user's own settings of matplotlib have no effect."""
     defaults = {name: value for name, value in rcParamsDefault.items() if not name.startswith("backend")}
-    with rc_context(defaults | _SETTINGS):
+    with rc_context(defaults | _SETTINGS), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Glyph .* missing|Matplotlib currently does not support")  # see _other_font
         figure = Figure((drawing.width / 72, drawing.height / 72))
         page = Affine2D().scale(1 / drawing.width, -1 / drawing.height).translate(0, 1) + figure.transFigure
         for shape in visible_shapes(drawing):
@@ -56,7 +59,19 @@ def _other_font(text: str) -> str:
         for font in font_manager.fontManager.ttflist
         if "Last Resort" not in font.name
     )
-    return next((font[-1] for font in fonts if _characters(font[-1]).issuperset(map(ord, text))), "")
+    found = next((font[-1] for font in fonts if _characters(font[-1]).issuperset(map(ord, text))), "")
+    if not found:
+        _warn_of_missing_font()
+    return found
+
+
+@cache
+def _warn_of_missing_font() -> None:
+    logging.getLogger(__name__).warning(
+        "warning: the PDF figures show boxes for characters that no installed font has: install one, such as "
+        "fonts-noto-cjk for Japanese, and delete the font list in %s",
+        get_cachedir(),
+    )
 
 
 @cache
