@@ -28,6 +28,21 @@ def test_a_legacy_encoding_is_rejected_until_it_is_named(tmp_path, name, codec, 
     assert read_jobs(tmp_path, saved, columns=TENANT, encoding=encoding)[1].tenant == name.replace("①", "1")
 
 
+def test_gbk_that_is_also_valid_utf_8_is_rejected_or_noted(tmp_path):
+    saved = "t,u\n0,谢伟\n1,郑伟\n".encode("gbk")
+    with pytest.raises(lab.BadConfiguration, match=r"t\.csv:2: the file has .* in UTF-8, or '谢伟' in GBK"):
+        load_trace(tmp_path, saved, columns=TENANT)
+    assert [job.tenant for job in read_jobs(tmp_path, saved, columns=TENANT, encoding="GBK")] == ["谢伟", "郑伟"]
+    assert len(read_jobs(tmp_path, saved, columns=TENANT, encoding="UTF-8")) == 2
+    assert "or '毛' in GBK" in load_trace(tmp_path, "t,u\n0,毛\n".encode("gbk"), columns=TENANT).notes[0]
+
+
+@pytest.mark.parametrize(("name", "has_note"), [("José Größe groß süß", False), ("研究室 λ", False), ("отдел", True)])
+def test_utf_8_is_read_as_it_is(tmp_path, name, has_note):
+    experiment = load_trace(tmp_path, f"t,u\n0,{name}\n".encode(), columns=TENANT)
+    assert (jobs_of(experiment)[0].tenant, "GBK" in str(experiment.notes)) == (name, has_note)
+
+
 def test_windows_1252_is_read_with_a_note(tmp_path):
     experiment = load_trace(tmp_path, "t,u\n0,Müller\n1,ação größe\n".encode("cp1252"), columns=TENANT)
     assert [job.tenant for job in jobs_of(experiment)] == ["Müller", "ação größe"]

@@ -5,7 +5,9 @@ The legacy encodings of East Asia cannot be told apart reliably, so they are nev
 
 import codecs
 import re
+import unicodedata
 from contextlib import suppress
+from itertools import islice
 
 WESTERN = "cp1252"
 _MARKS = {
@@ -21,6 +23,9 @@ _CANDIDATES = ("Shift_JIS", "GBK", "Big5", "EUC-KR", "EUC-JP", "cp1251", WESTERN
 _NOT_ASCII = re.compile(rb"[\x80-\xff]+[@-~]?")
 _WESTERN = re.compile(rb"\xa0?(?:[\xc0-\xff\x9a\x9c\x9e]?|[\xdf-\xff]{2})[@-~]?|\xa0?[\x80-\xbf]")
 """One accented letter, two in lowercase, or a symbol. Common double-byte characters look like none of these."""
+_DOUBTFUL_WORD = re.compile(r"(?<![A-Za-z\x80-\u07ff])[\x80-\u07ff]+(?![A-Za-z\x80-\u07ff])|[\u0370-\u07ff]+")
+"""Characters that take two bytes in UTF-8, unless they are the accented letters of a word."""
+_WORDS_MAX = 1000
 
 
 def codec_of(name: str) -> str:
@@ -62,6 +67,19 @@ def readings(data: bytes) -> tuple[int, str]:
     ]
     example = f"; it has {', or '.join(texts)}" if texts else ", and may be damaged"
     return len(data[: at + 1].splitlines()), f"the file is not in UTF-8{example}"
+
+
+def doubtful_words(text: str) -> list[str]:
+    """The first words of a text in UTF-8 that may as well be GBK. A few Chinese names can be valid UTF-8 by chance."""
+    if text.isascii() or re.search(r"[^\0-\u07ff]", text):
+        return []
+    return [word[0] for word in islice(_DOUBTFUL_WORD.finditer(text), _WORDS_MAX)]
+
+
+def is_garbled(word: str) -> bool:
+    """Whether it mixes alphabets, or has characters that Unicode has not assigned."""
+    alphabets = {unicodedata.name(each).split()[0] for each in word if unicodedata.category(each) in ("Lu", "Ll", "Lo")}
+    return len(alphabets) > 1 or "Cn" in map(unicodedata.category, word)
 
 
 def _is_valid(data: bytes, codec: str) -> bool:

@@ -12,7 +12,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO, NamedTuple
 
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.encodings import WESTERN, decoded, detected, readings
+from kajitori.kit.encodings import WESTERN, decoded, detected, doubtful_words, is_garbled, readings
 
 BYTES_MAX = 2**30
 
@@ -40,6 +40,15 @@ def read_trace(path: Path, codec: str) -> Text:
     if (at := content.find("\0")) >= 0:
         line, column = content.count("\n", 0, at) + 1, at - content.rfind("\n", 0, at)
         raise BadConfiguration(f"{path}:{line}: character {column} is a NUL: remove it, or export the file as CSV")
+    if not codec and found == "utf-8" and (words := doubtful_words(content)):
+        word = max(words, key=is_garbled)
+        both = f"{word!r} in UTF-8, or {word.encode().decode('gb18030')!r} in GBK"
+        if not is_garbled(word):
+            return Text(content, note=f"read as UTF-8; it has {both}: set `encoding` to choose")
+        line = content.count("\n", 0, content.find(word)) + 1
+        return Text(
+            decoded(data, ""), f"{path}:{line}: the file has {both}: name its encoding, such as `encoding: GBK`"
+        )
     if codec or found.startswith("utf"):
         return Text(content)
     if found == WESTERN:
