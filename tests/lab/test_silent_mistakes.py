@@ -103,3 +103,73 @@ def test_a_percentage_as_a_speed_is_noted():
 def test_a_value_that_would_be_misread_is_rejected(fields, message):
     with pytest.raises(lab.BadConfiguration, match=message):
         lab.load(BUSY | fields)
+
+
+class Hesitant(lab.Step):
+    def __init__(self, wait_s):
+        self.wait_s = wait_s
+
+    def step(self, cluster):
+        if any(cluster.now_s - job.submitted_s >= self.wait_s for job in cluster.waiting):
+            cluster.add_node("w")
+
+
+def with_hesitant_step(wait_s):
+    nodes, step = [{"name": "w", "count": 0, "cpu": 4}, {"cpu": 1}], {"use": Hesitant, "every": "10m"}
+    policy = {"name": "late", "step": step | {"args": {"wait_s": wait_s}}}
+    return simulated({"nodes": nodes, "workload": [{"cpu": 4, "duration": "1m"}], "policies": [policy]})
+
+
+def test_a_step_has_a_day_to_help_waiting_jobs():
+    run = with_hesitant_step(24 * 3600)
+    assert (run.jobs["started_s"].tolist(), run.warnings) == ([24 * 3600], [])
+    unfit, ended = with_hesitant_step(48 * 3600).warnings
+    assert "the nodes that the step has provided" in unfit and "to wait longer, set `duration`" in ended
+
+
+def test_a_run_cannot_begin_without_nodes():
+    with pytest.raises(lab.BadConfiguration, match="at least one node: raise a `count`"):
+        lab.load(BUSY | {"nodes": [{"count": 0}]})
+
+
+def preempted_at_50m(victim, *others, **fields):
+    urgent = {"name": "urgent", "tenant": "b", "cpu": 4, "duration": "1000s", "priority": 5, "start": "50m"}
+    workload = [{"name": "victim", "tenant": "a", "cpu": 4, "duration": "1h", **victim}, urgent, *others]
+    return simulated({"nodes": [{"cpu": 4, "gpus": 1}], "workload": workload, **fields})
+
+
+def test_lost_work_without_gpus_is_reported_beside_gpu_jobs():
+    run = preempted_at_50m({}, {"name": "gpu", "tenant": "c", "gpus": 1, "duration": "1s"})
+    assert run.tenants["lost_work_percent"] == pytest.approx([100 * 3000 / 6600, 0, 0])
+    (warning,) = run.warnings
+    assert "omits the 3,000 s that jobs without GPUs have lost" in warning
+
+
+@pytest.mark.parametrize("victim", [{"restart": False}, {"patience": "1m"}])
+def test_saved_work_is_lost_if_the_job_never_returns(victim):
+    run = preempted_at_50m(victim, jobProgress={"resume": True})
+    assert (run.jobs["lost_s"].tolist(), run.metrics["lost_work_percent"]) == ([3000, 0], 75)
+
+
+def test_a_metric_cannot_change_the_results():
+    def shortest(run):
+        run.jobs["completion_s"].sort()
+        return run.jobs["completion_s"][0]
+
+    workload = [{"name": "long", "duration": "1h"}, {"name": "short", "duration": "1m"}]
+    run = simulated({"nodes": [{}], "workload": workload, "metrics": [shortest]})
+    assert (run.jobs["completion_s"].tolist(), run.metrics["shortest"]) == ([3600, 60], 60)
+
+
+def test_words_that_yaml_changes(tmp_path):
+    def load(text):
+        (tmp_path / "e.yaml").write_text(f"nodes: [{{}}]\n{text}")
+        return lab.load(tmp_path / "e.yaml")
+
+    (tmp_path / "t.csv").write_text("t,gpu\n0,Y\n1,N\n2,no\n3,none\n")
+    selected = load("workload: [{trace: t.csv, columns: {arrival: t}, where: {gpu: {not: N}}}]")
+    assert [arrival.time_s for arrival in selected.workload_of(1).arrivals] == [0, 3]
+    (note,) = load("workload: [{count: 010, priority: 07, tenant: '010'}]").notes
+    assert note.startswith("line 2: YAML reads 010 as the octal number for 8")
+    with pytest.raises(lab.BadConfiguration, match="put the name in quotes"):
+        load("workload: [{count: $n}]\nsweep: {n: [1, 2]}")

@@ -60,6 +60,17 @@ def read_text(path: Path) -> str:
     return text
 
 
+def octal_notes(text: str) -> list[str]:
+    """Remarks on the numbers of a valid YAML text that a leading zero has changed."""
+    words = (each for each in yaml.scan(text) if isinstance(each, yaml.ScalarToken) and each.plain)
+    return [
+        f"line {word.start_mark.line + 1}: YAML reads {word.value} as the octal number for {int(word.value, 8)}: "
+        "if that is not meant, remove the zero or add quotes"
+        for word in words
+        if re.fullmatch(r"[-+]?0+[1-7][0-7]{1,20}", word.value)
+    ]
+
+
 def read_yaml(path: Path, text: str) -> Section:
     """The single mapping in the text of a file. Raises BadConfiguration, which names the line."""
     try:

@@ -8,6 +8,8 @@ from kajitori.lab.engine.ledger import JobRecord, Ledger
 from kajitori.lab.engine.owner import RESTARTS_MAX, Owner
 from kajitori.lab.inputs.experiment import Experiment
 from kajitori.lab.inputs.policies import Policy
+from kajitori.lab.output.job_results import measured, work_weights
+from kajitori.lab.output.run_result import RunResult
 from kajitori.lab.queues.capacity import Shapes
 from kajitori.scheduler.framework import Cluster, Filter
 from kajitori.scheduler.model.match_counts import MatchCounts
@@ -17,7 +19,7 @@ from kajitori.scheduler.model.pod_view import PodView
 REASONS_MAX = 5
 
 
-def never_fitting(ledger: Ledger, filters: Sequence[Filter]) -> Iterator[str]:
+def never_fitting(ledger: Ledger, filters: Sequence[Filter], policy: Policy) -> Iterator[str]:
     """The jobs that never started and would fit on no nodes of the run, by reason."""
     unstarted: dict[JobRecord, list[PodView]] = {}
     for record in ledger.records:
@@ -32,8 +34,9 @@ def never_fitting(ledger: Ledger, filters: Sequence[Filter]) -> Iterator[str]:
     for owner, pods in unstarted.items():
         if reason := shapes.obstacle(shapes.of(pods)):
             by_reason.setdefault(reason, []).append(owner)
+    verdict = "cannot run on the nodes that the step has provided" if policy.step else "can never run"
     for reason, owners in sorted(by_reason.items(), key=lambda item: -len(item[1]))[:REASONS_MAX]:
-        yield f"{_jobs(owners)} can never run: {reason}: change the requests or the nodes"
+        yield f"{_jobs(owners)} {verdict}: {reason}: change the requests or the nodes"
 
 
 def never_reached(
@@ -56,6 +59,16 @@ def about_restarts(ledger: Ledger, owner: Owner) -> Iterator[str]:
     if owner.split:
         fix = "to restart gangs as a whole, set `jobProgress: {resume: false}` or `{resume: true}`"
         yield f"{_jobs(list(owner.split))} restarted only some pods of a gang: {fix}"
+
+
+def uncounted_loss(run: RunResult) -> Iterator[str]:
+    jobs = measured(run.jobs)
+    if lost_s := jobs["lost_s"][(weights := work_weights(jobs)) == 0].sum():
+        weight = "GPUs" if weights is jobs["gpus"] else "CPU"
+        yield (
+            f"lost_work_percent is weighted by {weight}, so it omits the {lost_s:,.0f} s that jobs without {weight} "
+            "have lost: see lost_s in jobs/"
+        )
 
 
 def _jobs(owners: Sequence[JobRecord]) -> str:

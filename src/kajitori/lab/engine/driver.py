@@ -10,6 +10,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.lab.engine.backend import START_S, Backend
 from kajitori.lab.engine.ledger import Ledger
 from kajitori.lab.engine.owner import Owner, Submission
+from kajitori.lab.engine.timers import RETRIES_S
 from kajitori.lab.inputs.arrivals import Arrival, Workload
 
 QUIET_S = 900.0
@@ -83,7 +84,9 @@ class Driver:
     def _is_over(self, next_s: float, event_s: float) -> bool:
         ledger = self._ledger
         active_s = max(ledger.changed_s, ledger.busy_until_s, event_s)
-        if next_s > max(active_s, ledger.awaited_s if ledger.pending else 0.0) + QUIET_S + self._every_s:
+        # A step may help the pending pods at any time, as an autoscaler does that waits before it adds a node.
+        awaited_s = max(ledger.awaited_s, active_s + RETRIES_S if self._every_s else 0.0)
+        if next_s > max(active_s, awaited_s if ledger.pending else 0.0) + QUIET_S + self._every_s:
             return True
         self._idle = self._idle + 1 if ledger.now_s() > active_s else 0
         ledger.has_endless_timers |= self._idle > IDLE_MAX

@@ -11,7 +11,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.objects.gpus import WHOLE
 from kajitori.kit.clock import VirtualClock
 from kajitori.lab.engine.backend import NO_BACKOFF, START_S, Backend
-from kajitori.lab.engine.cautions import about_restarts, never_fitting, never_reached
+from kajitori.lab.engine.cautions import about_restarts, never_fitting, never_reached, uncounted_loss
 from kajitori.lab.engine.driver import Driver, NodeEvent
 from kajitori.lab.engine.fast import FastBackend
 from kajitori.lab.engine.ledger import Ledger
@@ -106,7 +106,8 @@ async def _simulate(
         backend.close()
     window_s = study.window.from_s, driver.last_arrival_s if study.window.ends_at_last_arrival else study.window.until_s
     run = measure(policy.name, seed, ledger, workload.mix, driver.last_arrival_s, end_s, window_s)
-    run.warnings += [*policy.warnings, *never_fitting(ledger, profile.filters), *about_restarts(ledger, owner)]
+    run.warnings += [*policy.warnings, *never_fitting(ledger, profile.filters, policy), *about_restarts(ledger, owner)]
+    run.warnings += uncounted_loss(run)
     run.warnings += never_reached(experiment, policy, len(workload.arrivals) - driver.arrived, ledger, end_s)
     run.warnings += _warnings(experiment, policy, backend, ledger, run)
     add_own_metrics(run, study.metrics)
@@ -118,8 +119,9 @@ def _warnings(
 ) -> Iterator[str]:
     if ledger.jobs and not run.metrics["jobs"]:
         yield "no job arrived within the window: change `window`"
-    if ledger.has_endless_timers and ledger.pending and experiment.duration_s == math.inf:
-        yield "the run ended while pods were waiting for a timer of the policy: to wait longer, set `duration`"
+    if (ledger.has_endless_timers or policy.step) and ledger.pending and experiment.duration_s == math.inf:
+        awaited = "a step" if policy.step else "a timer"
+        yield f"the run ended while pods were waiting for {awaited} of the policy: to wait longer, set `duration`"
     if isinstance(backend, QueueBackend) and backend.preemptions and ledger.model and ledger.model.resumes is None:
         yield "the jobs that the queue policy preempted lost their work: set `jobProgress: {resume: true}`, or `false`"
     left = backend.left_waiting if isinstance(backend, QueueBackend) and not ledger.has_endless_timers else []

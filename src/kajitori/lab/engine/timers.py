@@ -7,7 +7,7 @@ from kajitori.scheduler.framework import Filter, Permit, Plugin, PreEnqueue, Res
 from kajitori.scheduler.model.pod_view import PodView
 
 RETRIES_S = 25 * 3600.0
-"""A run without a `duration` waits this long for the five-minute retries to help, enough for a daily time window."""
+"""A run without a `duration` waits this long for retries or steps to help, enough for a daily time window."""
 
 
 def is_own(plugin: Plugin) -> bool:

@@ -10,7 +10,7 @@ from types import ModuleType
 from typing import Any
 
 from kajitori.api.formats import label_errors
-from kajitori.configuration.lines import read_text, read_yaml, with_lines
+from kajitori.configuration.lines import octal_notes, read_text, read_yaml, with_lines
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.lab.inputs import sweeps, values
 from kajitori.lab.inputs.arrivals import Source, Workload, generator, on_tick
@@ -116,9 +116,9 @@ def load(
                 if not parameters:
                     raise
                 raise BadConfiguration(f"{error} (with {sweeps.described(parameters)})") from None
+    notes = [*octal_notes(text), *dict.fromkeys(note for point in points for note in point.notes)]
     if not points[0].parameters:
-        return points[0]
-    notes = list(dict.fromkeys(note for point in points for note in point.notes))
+        return replace(points[0], notes=notes)
     inputs = {name: digest for point in points for name, digest in point.inputs.items()}
     return replace(points[0], points=points, notes=notes, inputs=inputs)
 
@@ -229,6 +229,9 @@ class _Reader:
                 listed, notes = read_node_file(entry, self._path(entry, "file"))
                 nodes += listed
                 self._notes += notes
+        if entries and not nodes:
+            why = "a run begins with at least one node: raise a `count`, or add a small group that fits no job"
+            raise self._document.error("nodes", why)
         if not nodes:
             raise self._document.error("nodes", "required: node groups, such as [{name: small, count: 3, cpu: 8}]")
         if len(nodes) > NODES_MAX:

@@ -27,6 +27,8 @@ def read_points(document: Section) -> list[Parameters]:
         if not isinstance(given, list | tuple | range) or not given or len(set(map(label, given))) < len(given):
             raise sweep.error(name, "must be a list of different values, such as [1, 2, 4]")
         if substituted(document, {name: None}).fields == document.fields:
+            if name in ("true", "false"):
+                raise sweep.error(name, "YAML reads y, n, yes, no, on and off as true or false: put the name in quotes")
             raise sweep.error(name, f"is not used: write ${name} in place of a value, as in `count: ${name}`")
     for name, each in document.fields.items() if sweep.fields else ():
         if name not in _NOT_SWEPT and (text := next(_unreplaced(each, sweep.fields), None)):

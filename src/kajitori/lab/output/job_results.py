@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from kajitori.api.objects.gpus import WHOLE
-from kajitori.lab.engine.ledger import SUCCEEDED, JobRecord
+from kajitori.lab.engine.ledger import DROPPED, INTERRUPTED, SUCCEEDED, JobRecord
 from kajitori.lab.output.occupancy import RESOURCES, Pods
 from kajitori.lab.output.run_result import Columns, Floats
 
@@ -34,6 +34,8 @@ def job_columns(records: Sequence[JobRecord], pods: Pods, end_s: float, window_s
     ended_s = np.array([math.nan if each.open else each.ended_s for each in records])
     current_s = np.where(column("is_running", bool), end_s - column("started_s"), 0.0)
     held_s = column("held_s") + current_s
+    lost_s = column("lost_s") + np.minimum(current_s, column("pause_s")) * np.isfinite(run_time_s)
+    has_unused_work = np.isin(outcome, (*INTERRUPTED, DROPPED)) & (column("saved_s") > 0)
     completion_s = np.where(outcome == SUCCEEDED, ended_s - submitted_s, math.nan)
     is_decided = np.isfinite(deadline_s) & (np.isfinite(ended_s) | (deadline_s <= end_s))
     sizes = np.array([job.size for job in jobs], float).reshape(-1, 3)
@@ -55,7 +57,7 @@ def job_columns(records: Sequence[JobRecord], pods: Pods, end_s: float, window_s
         "slowdown": completion_s / np.where(run_time_s > 0, run_time_s, math.nan),
         "bounded_slowdown": np.maximum(completion_s / np.maximum(run_time_s, SLOWDOWN_BOUND_S), 1),
         "restarts": column("restarts", np.int64),
-        "lost_s": column("lost_s") + np.minimum(current_s, column("pause_s")) * np.isfinite(run_time_s),
+        "lost_s": np.where(has_unused_work, held_s, lost_s),
         "deadline_s": _finite(deadline_s),
         "deadline_met": np.where(is_decided, (outcome == SUCCEEDED) & (ended_s <= deadline_s), math.nan),
         "cpu_hours": hours(pods.asked["cpu"] / 1000),
@@ -71,10 +73,16 @@ def measured(jobs: Columns) -> Columns:
     return {name: column[jobs["measured"] > 0] for name, column in jobs.items()}
 
 
-def job_metrics(jobs: Columns, resource: str) -> dict[str, float]:
+def work_weights(jobs: Columns) -> Floats:
+    """The GPUs of each job; if no job has held any, their CPU; if none has held that either, 1."""
+    has_run = jobs["held_s"] > 0
+    return next((jobs[name] for name in ("gpus", "cpu") if jobs[name][has_run].any()), np.ones(len(has_run)))
+
+
+def job_metrics(jobs: Columns) -> dict[str, float]:
     """Times and slowdowns are those of the completed jobs."""
     is_done = jobs["outcome"] == SUCCEEDED
-    completions_s, size = jobs["completion_s"][is_done], jobs["gpus" if resource == "gpu" else "cpu"]
+    completions_s, size = jobs["completion_s"][is_done], work_weights(jobs)
     percentiles = np.percentile(completions_s, [50, 95, 99]).tolist() if is_done.any() else [math.nan] * 3
     held, life_s = float((jobs["held_s"] * size).sum()), jobs["held_s"] + jobs["wait_s"]
     useful = np.divide(jobs["held_s"] - jobs["lost_s"], life_s, out=np.ones(len(life_s)), where=life_s > 0)
@@ -96,11 +104,11 @@ def job_metrics(jobs: Columns, resource: str) -> dict[str, float]:
     }
 
 
-def tenant_columns(jobs: Columns, resource: str) -> Columns:
+def tenant_columns(jobs: Columns) -> Columns:
     """One row per tenant, with the metrics of its jobs and what they used."""
 
     def row(own: Columns) -> dict[str, float]:
-        return job_metrics(own, resource) | {name: own[name].sum() for name in ("cpu_hours", "gpu_hours", "node_hours")}
+        return job_metrics(own) | {name: own[name].sum() for name in ("cpu_hours", "gpu_hours", "node_hours")}
 
     tenants = _rows_by_tenant(jobs["tenant"])
     rows = [row({name: column[own] for name, column in jobs.items()}) for own in tenants.values()]

@@ -58,7 +58,7 @@ def measure(
         "fragmentation_percent": _percent(totals, "stranded", pods.resource),
         "nodes_used": totals["nodes_used"] / (until_s - from_s) if until_s > from_s else math.nan,
         "fairness": job_results.jain(np.array(list(service.values()))),
-        **job_results.job_metrics(measured, pods.resource),
+        **job_results.job_metrics(measured),
         "node_hours": totals["nodes"] / job_results.HOUR_S,
     }
     capacity = np.array([state[f"{pods.resource}_capacity"] for state in states])
@@ -68,7 +68,7 @@ def measure(
         metrics={name: each if isinstance(each, int) else float(each) for name, each in metrics.items()},
         pods=columns,
         jobs=jobs,
-        tenants=job_results.tenant_columns(measured, pods.resource),
+        tenants=job_results.tenant_columns(measured),
         timeline=_timeline(times_s, states, pods),
         shares=job_results.tenant_shares(jobs, pods, times_s, capacity),
         waits_s=waits_s,

@@ -52,6 +52,8 @@ def _equality(value: Any, decimal: str) -> Callable[[str], object]:
     """Numbers compare as numbers. Texts compare in any letter case, and may have the wildcards `*` and `?`."""
     if value is None or value == "":
         return cells.is_blank
+    if type(value) is bool:  # YAML reads all these words as the same value
+        return re.compile("true|yes|y|on" if value else "false|no|n|off", re.IGNORECASE).fullmatch
     if type(value) not in (int, float):
         return re.compile(translate(str(value).replace("[", "[[]")), re.IGNORECASE).match
 
