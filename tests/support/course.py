@@ -2,6 +2,8 @@
 
 import asyncio
 from contextlib import AsyncExitStack, asynccontextmanager
+from types import MethodType
+from unittest.mock import patch
 
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.local_client import ServerWire
@@ -11,6 +13,7 @@ from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.system.hosted_loop import HostedLoop
 from kajitori.shell.session import Shell
 from kajitori.storage.memory import MemoryStorage
 from tests.support.shell import run
@@ -59,7 +62,9 @@ class Learner:
 
 @asynccontextmanager
 async def learning(folder, own=()):
-    clock = VirtualClock()
+    """As in a browser, there are no threads. Virtual time would not wait for the journal's."""
+    clock, loop = VirtualClock(), asyncio.get_running_loop()
     async with AsyncExitStack() as stack:
+        stack.enter_context(patch.object(loop, "run_in_executor", MethodType(HostedLoop.run_in_executor, loop)))
         started = stack.enter_async_context(running(MemoryStorage(), folder / "journal.db", clock))
         yield Learner(await driven(clock, started), clock, own)
