@@ -62,7 +62,7 @@ class Learner:
 
 @asynccontextmanager
 async def learning(folder, own=()):
-    """As in a browser, there are no threads. Virtual time would not wait for the journal's."""
+    """The journal works without a thread, as in a browser: virtual time does not wait for threads."""
     clock, loop = VirtualClock(), asyncio.get_running_loop()
     async with AsyncExitStack() as stack:
         stack.enter_context(patch.object(loop, "run_in_executor", MethodType(HostedLoop.run_in_executor, loop)))
