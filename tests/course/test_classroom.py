@@ -22,8 +22,8 @@ def named(kind, name, **more):
     return {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, **more}
 
 
-async def test_a_lesson_leaves_nothing_behind_and_keeps_what_was_there(tmp_path):
-    async with learning(tmp_path) as learner:
+async def test_a_lesson_leaves_nothing_behind_and_keeps_what_was_there():
+    async with learning() as learner:
         client = learner.client
         await client.delete(networking.INGRESS_CLASS, "kajitori")
         await client.create(
@@ -47,9 +47,9 @@ async def test_a_lesson_leaves_nothing_behind_and_keeps_what_was_there(tmp_path)
         assert (await client.list(core.NAMESPACE, label_selector=classroom.LABEL)).items == []
 
 
-async def test_a_lesson_does_not_start_where_it_could_do_harm(tmp_path):
+async def test_a_lesson_does_not_start_where_it_could_do_harm():
     role = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "a"}}
-    async with learning(tmp_path, [read_lesson(Path("a.yaml"), lesson_text(setup=[role]))]) as learner:
+    async with learning([read_lesson(Path("a.yaml"), lesson_text(setup=[role]))]) as learner:
         with pytest.raises(BadRequest, match=r"a\.yaml: setup: ClusterRole .* is no namespaced kind"):
             await learner.start("a")
         with pytest.raises(BadRequest, match="3 etcd members"):
@@ -62,11 +62,11 @@ async def test_a_lesson_does_not_start_where_it_could_do_harm(tmp_path):
             await learner.start("cluster")
 
 
-async def test_checks_report_a_teachers_mistakes_and_accept_full_width_and_quotes(tmp_path):
+async def test_checks_report_a_teachers_mistakes_and_accept_full_width_and_quotes():
     costly = "[1,2,3,4,5,6,7,8,9,10].all(a, " * 7 + "true" + ")" * 7
     expressions = ("pods.absent.spec.nodeName == ''", "size(nodes)", "nodes + 1 == 2", costly)
     checks = [*(CHECK | {"expression": each} for each in expressions), {"text": "Nodes", "input": "size(nodes)"}]
-    async with learning(tmp_path, [read_lesson(Path("a.yaml"), lesson_text({"checks": checks}))]) as learner:
+    async with learning([read_lesson(Path("a.yaml"), lesson_text({"checks": checks}))]) as learner:
         await learner.start("a")
         result = await learner.call("checkStep", lesson="a", inputs=["", "", "", "", "\u3000'\uff13'"])
         assert result["met"] == [False, False, False, False, True] and not result["done"]

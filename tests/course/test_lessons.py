@@ -53,8 +53,8 @@ async def play(learner, lesson, number, memory):
 @pytest.mark.parametrize(
     "lesson", [each for each in (*built_in(), *EXAMPLES) if not each.etcd], ids=lambda each: each.name
 )
-async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson, tmp_path):
-    async with learning(tmp_path, EXAMPLES) as learner:
+async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson):
+    async with learning(EXAMPLES) as learner:
         await learner.start(lesson.name)
         memory = {}
         for number in range(len(lesson.steps)):
@@ -76,8 +76,8 @@ def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():
             assert all(each.count("`") % 2 == 0 and each.count("**") % 2 == 0 for each in text.values()), text
 
 
-async def test_a_pod_that_is_created_again_has_another_address_as_the_lesson_says(tmp_path):
-    async with learning(tmp_path) as learner:
+async def test_a_pod_that_is_created_again_has_another_address_as_the_lesson_says():
+    async with learning() as learner:
         await learner.start("pods")
         addresses = set()
         for _ in range(6):
@@ -86,8 +86,8 @@ async def test_a_pod_that_is_created_again_has_another_address_as_the_lesson_say
         assert len(addresses) == 6
 
 
-async def test_a_corrected_key_counts_only_when_the_pods_respond_with_its_value(tmp_path):
-    async with learning(tmp_path) as learner:
+async def test_a_corrected_key_counts_only_when_the_pods_respond_with_its_value():
+    async with learning() as learner:
         await learner.start("configmaps")
         check = partial(learner.call, "checkStep", lesson="configmaps", step=0, memory={}, inputs=[])
         await learner.do("kubectl create configmap settings --from-literal=greeting=Hi", wait_s=20)
@@ -98,8 +98,8 @@ async def test_a_corrected_key_counts_only_when_the_pods_respond_with_its_value(
         assert (await check())["done"]
 
 
-async def test_a_node_failure_may_be_written_in_any_case_and_an_unknown_one_is_rejected(tmp_path):
-    async with learning(tmp_path) as learner:
+async def test_a_node_failure_may_be_written_in_any_case_and_an_unknown_one_is_rejected():
+    async with learning() as learner:
         annotate = "kubectl annotate node simulated-{} kajitori.dev/simulated-failure={}".format
         assert "must be Unreachable or NotReady" in (await learner.enter(annotate(3, "down"))).err
         await learner.do(f"{annotate(1, 'unreachable')}; {annotate(2, 'not-ready')}")

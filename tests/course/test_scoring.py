@@ -20,8 +20,8 @@ async def schedule(learner, name, namespace="lesson-scheduling"):
     return (await learner.client.get(core.POD, name, namespace))["spec"].get("nodeName")
 
 
-async def test_one_point_decides_among_the_nodes_that_pass_the_filters_but_only_in_the_lesson(tmp_path):
-    async with learning(tmp_path) as learner:
+async def test_one_point_decides_among_the_nodes_that_pass_the_filters_but_only_in_the_lesson():
+    async with learning() as learner:
         await learner.start("scheduling")
         source = "def score(pod, node):\n    return int(node.name[-1])"
         await learner.call("installScoring", lesson="scheduling", source=source)
@@ -31,7 +31,7 @@ async def test_one_point_decides_among_the_nodes_that_pass_the_filters_but_only_
         assert latest == {"pod": "e", "scores": {"simulated-1": 1, "simulated-2": 2}}
 
 
-async def test_a_faulty_function_fails_only_its_pod_and_says_why(tmp_path):
+async def test_a_faulty_function_fails_only_its_pod_and_says_why():
     faults = {
         "return 1 / 0": "score.py, line 2: ZeroDivisionError",
         "while True: x = 1": "endless loop",
@@ -39,7 +39,7 @@ async def test_a_faulty_function_fails_only_its_pod_and_says_why(tmp_path):
         "return 101": "return a number from 0 to 100",
         "pass": "returned None",
     }
-    async with learning(tmp_path) as learner:
+    async with learning() as learner:
         await learner.start("scheduling")
         for number, (body, message) in enumerate(faults.items()):
             await learner.call("installScoring", lesson="scheduling", source=f"def score(pod, node):\n    {body}")

@@ -2,8 +2,6 @@
 
 import asyncio
 from contextlib import AsyncExitStack, asynccontextmanager
-from types import MethodType
-from unittest.mock import patch
 
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.local_client import ServerWire
@@ -13,7 +11,6 @@ from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
 from kajitori.kit.clock import VirtualClock
-from kajitori.kit.system.hosted_loop import HostedLoop
 from kajitori.shell.session import Shell
 from kajitori.storage.memory import MemoryStorage
 from tests.support.shell import run
@@ -61,10 +58,8 @@ class Learner:
 
 
 @asynccontextmanager
-async def learning(folder, own=()):
-    """The journal works without a thread, as in a browser: virtual time does not wait for threads."""
-    clock, loop = VirtualClock(), asyncio.get_running_loop()
+async def learning(own=()):
+    clock = VirtualClock()
     async with AsyncExitStack() as stack:
-        stack.enter_context(patch.object(loop, "run_in_executor", MethodType(HostedLoop.run_in_executor, loop)))
-        started = stack.enter_async_context(running(MemoryStorage(), folder / "journal.db", clock))
+        started = stack.enter_async_context(running(MemoryStorage(), None, clock))
         yield Learner(await driven(clock, started), clock, own)

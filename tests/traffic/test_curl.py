@@ -69,8 +69,8 @@ FAILURES = {
 
 
 @pytest.fixture
-async def learner(tmp_path):
-    async with learning(tmp_path) as learner:
+async def learner():
+    async with learning() as learner:
         await learner.start("ingress")
         for each in SERVICES:
             await learner.client.create(core.SERVICE, each, "lesson-ingress")
@@ -130,8 +130,8 @@ async def test_no_response_is_made_up_for_a_real_container(learner):
     assert "runs real containers" in server_at(pod, 8080).reason
 
 
-async def test_a_pod_responds_with_the_environment_of_its_start(tmp_path):
-    async with learning(tmp_path) as learner:
+async def test_a_pod_responds_with_the_environment_of_its_start():
+    async with learning() as learner:
         await learner.start("configmaps")
         settings = {
             "apiVersion": "v1",

@@ -43,8 +43,11 @@ class Playground:
 
 
 @asynccontextmanager
-async def running(storage: Storage, journal: Path, clock: Clock) -> AsyncIterator[Playground]:
-    """Yields when the nodes are registered and the default namespace is ready for pods."""
+async def running(storage: Storage, journal: Path | None, clock: Clock) -> AsyncIterator[Playground]:
+    """Yields when the nodes are registered and the default namespace is ready for pods.
+
+    In virtual time, `journal` must be None: a file is written in a thread, for which that time does not wait.
+    """
     registry = Registry()
     config = ApiServerConfig(journal=JournalConfig(journal, JOURNAL_BYTES, store="memory"))
     server = ApiServer(storage, registry, clock, config)
