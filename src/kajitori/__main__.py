@@ -1,5 +1,5 @@
 """`python -m kajitori` runs the command. `up` also starts the other processes this way, with its own interpreter."""
 
-from kajitori.app.main import main
+from kajitori.cli.main import main
 
 main()

@@ -4,9 +4,9 @@ import subprocess
 import sys
 import time
 
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
 
 
 def renewal(root):

@@ -10,7 +10,6 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from kajitori import __version__
-from kajitori.app.main import Kajitori
 from kajitori.cli.help import summary
 from kajitori.cli.main import SECTIONS, build_cli
 from tests.support.command_line import kajitori
@@ -30,7 +29,7 @@ def visible(group: click.Group, *path: str) -> Iterator[tuple[tuple[str, ...], c
 
 
 def test_every_command_is_listed_with_its_whole_summary(capsys: pytest.CaptureFixture[str]) -> None:
-    for path, command in visible(build_cli(Kajitori())):
+    for path, command in visible(build_cli()):
         assert kajitori(*path[:-1], "--help") == 0
         assert f"{path[-1]} {summary(command)}" in " ".join(capsys.readouterr().out.split()), path
         assert summary(command).endswith(".") and len(summary(command)) <= 80, path
@@ -93,7 +92,7 @@ def test_version_names_kajitori_and_kubernetes(capsys: pytest.CaptureFixture[str
     ],
 )
 def test_completion(before: str, typed: str, offered: list[str]) -> None:
-    completer = ShellComplete(build_cli(Kajitori()), {}, "kajitori", "_KAJITORI_COMPLETE")
+    completer = ShellComplete(build_cli(), {}, "kajitori", "_KAJITORI_COMPLETE")
     assert [item.value for item in completer.get_completions(before.split(), typed)] == offered
 
 
@@ -105,9 +104,8 @@ def test_the_completion_script_calls_the_program(shell: str, capsys: pytest.Capt
 
 def test_a_command_imports_no_other_command() -> None:
     program = (
-        "import sys; from kajitori.app.main import Kajitori; from kajitori.cli.main import build_cli; "
-        "build_cli(Kajitori()).commands['kubectl']; print(*sys.modules)"
+        "import sys; from kajitori.cli.main import build_cli; build_cli().commands['kubectl']; print(*sys.modules)"
     )
     loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
     assert [name for name in loaded if ".commands." in name] == ["kajitori.cli.commands.kubectl"]
-    assert not {"asyncio", "yaml", "kajitori.cli.reports"} & set(loaded)
+    assert not {"asyncio", "yaml", "kajitori.cluster.reports"} & set(loaded)

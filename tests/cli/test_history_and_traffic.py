@@ -6,19 +6,19 @@ from unittest import mock
 
 import pytest
 
-from kajitori.cli.interface import HistoryQuery
+from kajitori.app.commands.options import HistoryQuery
 from kajitori.why.chain import Chain, Hop
 from tests.support.command_line import kajitori
 
 
 def test_an_object_is_looked_up_in_the_journal_and_kinds_are_compared(capsys):
-    application = mock.Mock(**{"object_history.return_value": {"items": []}, "history.return_value": []})
-    assert kajitori("history", "deploy/web", "-n", "shop", "--since", 5, "-o", "json", application=application) == 0
-    options, query = application.object_history.call_args.args
+    fake = mock.Mock(**{"history_of.return_value": {"items": []}, "history.return_value": []})
+    assert kajitori("history", "deploy/web", "-n", "shop", "--since", 5, "-o", "json", fake=fake) == 0
+    options, query = fake.history_of.call_args.args
     assert (options.namespace, query) == ("shop", HistoryQuery(("deploy",), "web", 5, 0, 50, False))
     assert json.loads(capsys.readouterr().out) == {"items": []}
-    assert kajitori("history", "--since", 5, "deployments", "pods", application=application) == 0
-    assert application.history.call_args.args[1:] == ("5", "", ("deployments", "pods"))
+    assert kajitori("history", "--since", 5, "deployments", "pods", fake=fake) == 0
+    assert fake.history.call_args.args[1:] == ("5", "", ("deployments", "pods"))
 
 
 @pytest.mark.parametrize(
@@ -31,19 +31,19 @@ def test_an_object_is_looked_up_in_the_journal_and_kinds_are_compared(capsys):
     ],
 )
 def test_a_namespace_or_a_time_lists_changes(words, fields):
-    application = mock.Mock(**{"object_history.return_value": {}})
-    assert kajitori("history", *words.split(), "-o", "json", application=application) == 0
-    assert application.object_history.call_args.args[1] == replace(HistoryQuery((), "", 0, 0, 50, False), **fields)
+    fake = mock.Mock(**{"history_of.return_value": {}})
+    assert kajitori("history", *words.split(), "-o", "json", fake=fake) == 0
+    assert fake.history_of.call_args.args[1] == replace(HistoryQuery((), "", 0, 0, 50, False), **fields)
 
 
 def test_urls_and_connections_are_explained(capsys):
     chain = Chain("it", [Hop("Pod", "a", "b", "ok", "Ready", "\x1b[2J")])
-    application = mock.Mock(**{"why_url.return_value": chain, "why_connection.return_value": chain})
-    assert kajitori("why", "http://shop.test/a/b", application=application) == 0
-    assert application.why_url.call_args.args[1] == "http://shop.test/a/b"
+    fake = mock.Mock(**{"why_url.return_value": chain, "why_connection.return_value": chain})
+    assert kajitori("why", "http://shop.test/a/b", fake=fake) == 0
+    assert fake.why_url.call_args.args[1] == "http://shop.test/a/b"
     assert capsys.readouterr().out == "it reaches Pod a/b.\n\n  ok      Pod a/b:  [2J\n"
-    assert kajitori("why", "web", "--to", "db/pg:dns", "--protocol", "udp", application=application) == 0
-    assert application.why_connection.call_args.args[1:] == ("web", ("db", "pg"), "dns", "UDP")
+    assert kajitori("why", "web", "--to", "db/pg:dns", "--protocol", "udp", fake=fake) == 0
+    assert fake.why_connection.call_args.args[1:] == ("web", ("db", "pg"), "dns", "UDP")
 
 
 @pytest.mark.parametrize(
@@ -69,6 +69,6 @@ def test_urls_and_connections_are_explained(capsys):
     ],
 )
 def test_bad_arguments_are_rejected(words):
-    application = mock.Mock()
-    assert kajitori(*words.split(), application=application) == 2
-    assert not application.mock_calls
+    fake = mock.Mock()
+    assert kajitori(*words.split(), fake=fake) == 2
+    assert not fake.mock_calls

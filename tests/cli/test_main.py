@@ -1,6 +1,5 @@
-"""The command line with a fake application behind it: options in, exit codes out."""
+"""The command line with fake implementations: options in, exit codes out."""
 
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -8,11 +7,12 @@ from typing import Any
 import click
 import pytest
 
-from kajitori.cli.interface import CommandError
-from kajitori.cli.main import build_cli, run
-from kajitori.cli.reports import JoinCommand, Stopped
+from kajitori.cli.main import build_cli
+from kajitori.cluster.reports import JoinCommand, Stopped
+from kajitori.kit.errors import CommandError
+from tests.support.command_line import kajitori
 
-RESULTS = {"down": Stopped(0.0, None, []), "token_create": JoinCommand("kajitori join ...", "", "", "", None)}
+RESULTS = {"down": Stopped(0.0, None, []), "create_token": JoinCommand("kajitori join ...", "", "", "", None)}
 
 
 class Recorded:
@@ -32,69 +32,66 @@ class Recorded:
         return call
 
 
-def _run(monkeypatch: pytest.MonkeyPatch, application: Recorded, *arguments: str) -> int:
-    monkeypatch.setattr(sys, "argv", ["kajitori", *arguments])
-    return run(application)
+def _run(fake: Recorded, *arguments: str) -> int:
+    return kajitori(*arguments, fake=fake)
 
 
-def test_up_passes_its_options_on(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    application = Recorded()
+def test_up_passes_its_options_on(tmp_path: Path) -> None:
+    fake = Recorded()
     options = ("--data-dir", str(tmp_path), "--nodes", "3", "--disable", "dns,ingress", "--wait")
-    assert _run(monkeypatch, application, "up", *options) == 0
-    (name, (given,)) = application.calls[0]
+    assert _run(fake, "up", *options) == 0
+    (name, (given, _)) = fake.calls[0]
     assert name == "up"
     assert (given.given, given.wait, given.detach) == ({"nodes": 3, "disable": ("dns", "ingress")}, True, False)
     assert given.data_dir == tmp_path
 
 
-def test_up_leaves_omitted_options_unset(monkeypatch: pytest.MonkeyPatch) -> None:
-    application = Recorded()
-    assert _run(monkeypatch, application, "up") == 0
-    (_, (given,)) = application.calls[0]
+def test_up_leaves_omitted_options_unset() -> None:
+    fake = Recorded()
+    assert _run(fake, "up") == 0
+    (_, (given, _)) = fake.calls[0]
     assert (given.given, given.service, given.secure_defaults) == ({}, None, None)
 
 
-def test_node_runs_the_part_or_one_of_its_commands(monkeypatch: pytest.MonkeyPatch) -> None:
-    application = Recorded()
-    assert _run(monkeypatch, application, "node", "--node", "node-1", "--data-dir", "/here") == 0
-    assert _run(monkeypatch, application, "node", "add", "--data-dir", "/here") == 0
-    assert _run(monkeypatch, application, "node", "--data-dir", "/here", "remove", "node-2") == 0
-    (part, (name, options)), *commands = application.calls
+def test_node_runs_the_part_or_one_of_its_commands() -> None:
+    fake = Recorded()
+    assert _run(fake, "node", "--node", "node-1", "--data-dir", "/here") == 0
+    assert _run(fake, "node", "add", "--data-dir", "/here") == 0
+    assert _run(fake, "node", "--data-dir", "/here", "remove", "node-2") == 0
+    (part, (name, options)), *commands = fake.calls
     assert (part, name, options.node, options.data_dir) == ("run_component", "node", "node-1", Path("/here"))
-    assert commands == [("node_add", (Path("/here"),)), ("node_remove", (Path("/here"), "node-2", False))]
+    assert commands == [("add_node", (Path("/here"),)), ("remove_node", (Path("/here"), "node-2", False))]
 
 
 @pytest.mark.parametrize("arguments", [("up", "--nodes", "-1"), ("up", "--disable", "gravity"), ("fly",), ("up", "-x")])
-def test_wrong_usage_exits_with_2(monkeypatch: pytest.MonkeyPatch, arguments: tuple[str, ...]) -> None:
-    assert _run(monkeypatch, Recorded(), *arguments) == 2
+def test_wrong_usage_exits_with_2(arguments: tuple[str, ...]) -> None:
+    assert _run(Recorded(), *arguments) == 2
 
 
-def test_a_failure_is_one_line_and_exits_with_1(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert _run(monkeypatch, Recorded("port 6443 is taken: choose another"), "up") == 1
+def test_a_failure_is_one_line_and_exits_with_1(capsys: pytest.CaptureFixture[str]) -> None:
+    assert _run(Recorded("port 6443 is taken: choose another"), "up") == 1
     assert capsys.readouterr().err == "kajitori: port 6443 is taken: choose another\n"
 
 
-def test_kubectl_gets_every_argument(monkeypatch: pytest.MonkeyPatch) -> None:
-    application = Recorded()
+def test_kubectl_gets_every_argument() -> None:
+    fake = Recorded()
     typed = ("exec", "-it", "web", "--", "sh", "-c", "ls --help")
-    assert _run(monkeypatch, application, "kubectl", "--data-dir", "/here", *typed) == 0
-    assert application.calls == [("kubectl", (Path("/here"), typed))]
-    assert _run(monkeypatch, application, "kubectl", "--help") == 0
-    assert application.calls[1][1][1] == ("--help",)
+    assert _run(fake, "kubectl", "--data-dir", "/here", *typed) == 0
+    assert fake.calls == [("replace_with_kubectl", (Path("/here"), typed))]
+    assert _run(fake, "kubectl", "--help") == 0
+    assert fake.calls[1][1][1] == ("--help",)
 
 
 @pytest.mark.parametrize("part", ["scheduler", "controllers"])
-def test_flags_of_upstreams_scripts_are_accepted(monkeypatch: pytest.MonkeyPatch, part: str) -> None:
-    assert _run(monkeypatch, Recorded(), part, "--log-text-split-stream=true", "--permit-port-sharing=true") == 0
+def test_flags_of_upstreams_scripts_are_accepted(part: str) -> None:
+    assert _run(Recorded(), part, "--log-text-split-stream=true", "--permit-port-sharing=true") == 0
 
 
 def test_the_data_directory_comes_from_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KAJITORI_DATA_DIR", "/somewhere")
-    application = Recorded()
-    assert _run(monkeypatch, application, "down", "--purge") == 0
-    assert application.calls == [("down", (Path("/somewhere"), True, False, False, False))]
+    fake = Recorded()
+    assert _run(fake, "down", "--purge") == 0
+    assert fake.calls == [("down", (Path("/somewhere"), True, False, False, False))]
 
 
 @pytest.mark.parametrize(
@@ -105,22 +102,22 @@ def test_the_data_directory_comes_from_the_environment(monkeypatch: pytest.Monke
     ],
 )
 def test_unexpected_exception_exits_with_one_line(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], error: Exception, line: str
+    capsys: pytest.CaptureFixture[str], error: Exception, line: str
 ) -> None:
     class Failing(Recorded):
-        def doctor(self, data_dir: Path) -> int:
+        def findings(self, data_dir: Path) -> int:
             raise error
 
-    assert _run(monkeypatch, Failing(), "doctor") == 1
+    assert _run(Failing(), "doctor") == 1
     assert capsys.readouterr().err.endswith(line)
 
 
 @pytest.mark.parametrize("command", ["up", "join", "controllers", "node run"])
-def test_repeated_disable_options_add_up(monkeypatch: pytest.MonkeyPatch, command: str) -> None:
-    application = Recorded()
-    assert _run(monkeypatch, application, *command.split(), "--disable", "proxy", "--disable=dns,ingress") == 0
-    assert _run(monkeypatch, application, *command.split(), "--disable", "proxy", "--disable=") == 0
-    options = [arguments[-1] for _, arguments in application.calls]
+def test_repeated_disable_options_add_up(command: str) -> None:
+    fake = Recorded()
+    assert _run(fake, *command.split(), "--disable", "proxy", "--disable=dns,ingress") == 0
+    assert _run(fake, *command.split(), "--disable", "proxy", "--disable=") == 0
+    options = [arguments[0 if command == "up" else -1] for _, arguments in fake.calls]
     found = [set(each.given["disable"] if command in ("up", "join") else each.disable) for each in options]
     assert found == [{"proxy", "dns", "ingress"}, set()]
 
@@ -137,13 +134,13 @@ def test_repeated_disable_options_add_up(monkeypatch: pytest.MonkeyPatch, comman
     ],
 )
 def test_former_commands_do_the_same_as_their_successors(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], former: str, present: str
+    capsys: pytest.CaptureFixture[str], former: str, present: str
 ) -> None:
-    application, outputs = Recorded(), []
+    fake, outputs = Recorded(), []
     for line in (former, present):
-        assert _run(monkeypatch, application, *line.split()) == 0
+        assert _run(fake, *line.split()) == 0
         outputs.append(capsys.readouterr())
-    assert (application.calls[0], outputs[0]) == (application.calls[1], outputs[1])
+    assert (fake.calls[0], outputs[0]) == (fake.calls[1], outputs[1])
 
 
 def _single_options(command: click.Command, *path: str) -> Iterator[tuple[str, ...]]:
@@ -156,7 +153,7 @@ def _single_options(command: click.Command, *path: str) -> Iterator[tuple[str, .
 
 
 def test_no_option_of_any_command_loses_a_value_silently(capsys: pytest.CaptureFixture[str]) -> None:
-    cli = build_cli(Recorded())  # type: ignore[arg-type]
+    cli = build_cli()
     lines = list(_single_options(cli))
     assert ("up", "--port=one", "--port=two") in lines
     for line in lines:
@@ -176,7 +173,7 @@ def test_no_option_of_any_command_loses_a_value_silently(capsys: pytest.CaptureF
     ],
 )
 def test_a_repeated_option_does_not_stop_the_command(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], arguments: str, warns: bool
+    capsys: pytest.CaptureFixture[str], arguments: str, warns: bool
 ) -> None:
-    assert _run(monkeypatch, Recorded(), *arguments.split()) == 0
+    assert _run(Recorded(), *arguments.split()) == 0
     assert ("more than once" in capsys.readouterr().err) == warns

@@ -3,12 +3,13 @@
 import pytest
 
 from kajitori.app.commands.copying import without_webhooks
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.preflight import check_start
 from kajitori.app.commands.up import record_of
 from kajitori.app.test_cluster.requests import UNDISTURBED_KUBECONFIG
-from kajitori.cli.interface import CommandError, UpOptions
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import COPY, ClusterRecord, require_record, write_record
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import COPY, ClusterRecord, require_record, write_record
+from kajitori.kit.errors import CommandError
 from tests.support.clone import DUMP
 from tests.support.command_line import kajitori, stopped_cluster
 from tools.harness.ports import free_port

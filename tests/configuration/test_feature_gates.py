@@ -7,11 +7,11 @@ import pytest
 
 from kajitori.app.settings.features import checked_features, features_of
 from kajitori.app.wiring.version_skew import version_of
-from kajitori.cli.interface import CommandError
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.configuration.feature_gates import read_features
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, require_record, write_record
+from kajitori.kit.errors import CommandError
 from kajitori.upstream.features import Features, active, enabled, using
 from kajitori.upstream.gates import all_gates, gates
 from kajitori.upstream.release import PATCHES

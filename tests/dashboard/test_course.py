@@ -1,4 +1,4 @@
-"""The lesson panel in Chromium. `tests/course` plays all lessons without a browser."""
+"""The lesson panel in Chromium. `tests/learn/course` plays all lessons without a browser."""
 
 import re
 import subprocess

@@ -8,7 +8,7 @@ import pytest
 import yaml
 from playwright.sync_api import expect
 
-from kajitori.host.kubectl import kubectl_path
+from kajitori.cluster.host.kubectl import kubectl_path
 from tests.support.dashboard import (
     MARKUP,
     Api,

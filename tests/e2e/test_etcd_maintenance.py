@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.datadir.layout import Layout
-from kajitori.etcd import maintenance
-from kajitori.etcd.maintenance import Maintenance
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.etcd import maintenance
+from kajitori.cluster.etcd.maintenance import Maintenance
 from kajitori.kit.clock import SystemClock
 from kajitori.storage import etcd_cluster
 from kajitori.storage.etcd import EtcdStorage

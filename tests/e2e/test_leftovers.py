@@ -18,9 +18,9 @@ DOWN_OF_EARLIER_RELEASES = """
 import asyncio, sys
 from pathlib import Path
 from kajitori.app.commands.down import stop_supervisor
-from kajitori.nodes.configurations import envoy, kubelet_config
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_record
+from kajitori.cluster.nodes.configurations import envoy, kubelet_config
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.node.purge import halt_node
 

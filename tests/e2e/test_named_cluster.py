@@ -7,7 +7,7 @@ import urllib.request
 import pytest
 from dns import message
 
-from kajitori.host.doctor import cni_folder
+from kajitori.cluster.host.doctor import cni_folder
 from tests.support.cluster import small_web
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import Space, container, obj, pod

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kajitori.host.doctor import cni_folder
+from kajitori.cluster.host.doctor import cni_folder
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
 from tools.harness.cluster import TIMEOUT, eventually

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.datadir.layout import Layout
-from kajitori.host.service_unit import USUAL, unit_text
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host.service_unit import USUAL, unit_text
 from tests.support.cluster import notify_unit
 from tools.harness.cluster import eventually
 from tools.harness.machines import Machine, laboratory

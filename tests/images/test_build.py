@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from kajitori.cli.interface import CommandError
 from kajitori.images.build import build_image
 from kajitori.images.mirrors import sources_from
 from kajitori.images.oci import canonical_name
 from kajitori.images.spec import read_definition
+from kajitori.kit.errors import CommandError
 
 
 @pytest.mark.parametrize(

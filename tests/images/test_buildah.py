@@ -8,10 +8,11 @@ import tarfile
 
 import pytest
 
-from kajitori.cli.interface import CommandError, DockerfileOptions
 from kajitori.images.build_command import build
 from kajitori.images.buildah.program import Buildah
 from kajitori.images.cache import cache_folder
+from kajitori.images.options import DockerfileOptions
+from kajitori.kit.errors import CommandError
 from tools.compare.dockerfiles.contents import File, configuration_of, files_of
 
 pytestmark = [

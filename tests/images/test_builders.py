@@ -7,11 +7,12 @@ import tarfile
 
 import pytest
 
-from kajitori.cli.interface import CommandError, DockerfileOptions
 from kajitori.images.build_command import build
 from kajitori.images.buildah.registries import Endpoint, endpoints
 from kajitori.images.dockerfile_build import choose_builder
 from kajitori.images.oci import Layer, write_archive
+from kajitori.images.options import DockerfileOptions
+from kajitori.kit.errors import CommandError
 from tools.compare.dockerfiles.contents import configuration_of, files_of
 
 PROGRAMS = {

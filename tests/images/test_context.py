@@ -2,10 +2,10 @@
 
 import pytest
 
-from kajitori.cli.interface import CommandError
 from kajitori.images.dockerfile.context import Context, tree
 from kajitori.images.dockerfile.errors import Rejected
 from kajitori.images.dockerfile.ignore import Pattern, Patterns, ignore_file, read_ignore_file
+from kajitori.kit.errors import CommandError
 
 FILES = ("a.go", "a.md", "cmd/b.go", "cmd/b_test.go", "cmd/x/c.md", "doc/d.md")
 

@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.cli.interface import CommandError
 from kajitori.images.dockerfile.copy_step import changed_mode
 from kajitori.images.dockerfile.features import FEATURES, Handling
 from kajitori.images.dockerfile.outline import outline
@@ -14,6 +13,7 @@ from kajitori.images.dockerfile.steps import Image
 from kajitori.images.dockerfile.syntax import parse
 from kajitori.images.dockerfile.words import expand
 from kajitori.images.platforms import Platform
+from kajitori.kit.errors import CommandError
 
 ARM = Platform("linux", "arm64")
 BASE = {"Env": ["BASE=1"], "Cmd": ["sh"], "WorkingDir": "/base", "Volumes": {"/old": {}}}

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.cli.interface import CommandError
 from kajitori.images.files import write_files_layer
+from kajitori.kit.errors import CommandError
 
 PACKAGES = {"./usr/bin": "directory", "./usr/bin/dash": "file", "./tmp": "directory", "./run": "directory"}
 LINKS = {"./bin": "usr/bin", "./usr/bin/sh": "dash", "./var/run": "/run", "./loop": "loop"}

@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.layout import Layout, NodeLayout
-from kajitori.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.datadir.layout import Layout, NodeLayout
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.images import load, node_images
 from kajitori.images.archive_input import SKIPPED_BYTES_MIN, write_missing
 from kajitori.images.oci import Layer, write_archive
+from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command, major_version
 from tests.support.multi_platform import multi_platform_archive
 

@@ -14,7 +14,7 @@ from ssl import SSLContext, SSLSocket, create_default_context
 
 import pytest
 
-from kajitori.datadir.record import require_record, write_record
+from kajitori.cluster.datadir.record import require_record, write_record
 from tests.support.cluster.store_load import ApiProcess
 from tools.harness.cluster import LIMIT_S, eventually
 

@@ -9,7 +9,7 @@ import pytest
 from kajitori.api.errors import Forbidden
 from kajitori.api.kinds import core
 from kajitori.client.interface import Disconnected
-from kajitori.host.processes import process_end, read_state
+from kajitori.cluster.host.processes import process_end, read_state
 from tests.support.cluster.store_load import ApiProcess
 from tools.chaos.processes import Load, kill, workers_up
 from tools.harness.cluster import LIMIT_S

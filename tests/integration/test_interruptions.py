@@ -21,13 +21,13 @@ import pytest
 
 from kajitori.api.meta import ObjectKey
 from kajitori.api.objects import local_path
-from kajitori.backup.restore import restore
-from kajitori.backup.save import back_up
+from kajitori.cluster.backup.restore import restore
+from kajitori.cluster.backup.save import back_up
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
+from kajitori.cluster.datadir.restore_commit import recover
+from kajitori.cluster.etcd.move import RESTORED_SKIP
 from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot_volume
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, require_record, write_record
-from kajitori.datadir.restore_commit import recover
-from kajitori.etcd.move import RESTORED_SKIP
 from kajitori.kit.mounts import current_mounts_under, remove_tree, unmount
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.volumes import tree_copy

@@ -6,11 +6,11 @@ import json
 import pytest
 
 from kajitori.api.kinds.core import NODE, POD
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of
-from kajitori.cli.interface import UpOptions
 from kajitori.client.cache import Cache
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.record import ClusterRecord
 from kajitori.sim.behaviour import RUNS_FOR
 from kajitori.sim.groups import ZONE, checked_nodes, shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes

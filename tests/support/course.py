@@ -5,13 +5,13 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.local_client import ServerWire
-from kajitori.app.playground.cluster import running
 from kajitori.dashboard.backend import Backend
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
 from kajitori.kit.clock import VirtualClock
-from kajitori.shell.session import Shell
+from kajitori.learn.playground.cluster import running
+from kajitori.learn.shell.session import Shell
 from kajitori.storage.memory import MemoryStorage
 from tests.support.shell import run
 

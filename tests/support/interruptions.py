@@ -20,7 +20,7 @@ from pathlib import Path
 from random import Random
 from typing import Any, Literal, Protocol
 
-from kajitori.cli.interface import CommandError
+from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import current_mounts_under, unmount
 
 ISOLATED = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--propagation", "private")

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.local_client import ServerWire
-from kajitori.shell.session import Exit, Shell
+from kajitori.learn.shell.session import Exit, Shell
 from kajitori.testing.simulated import simulated_cluster
 
 

@@ -17,11 +17,11 @@ import pytest
 
 from kajitori.api.errors import BadRequest
 from kajitori.app.commands.history import history
+from kajitori.app.commands.options import WhyOptions
 from kajitori.app.test_cluster.fault_rules import ERRORS, FIELDS, read_rule
-from kajitori.cli.interface import WhyOptions
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.client.kubeconfig import Impersonation
-from kajitori.host.kubectl import kubectl_path
+from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.testing.pool import Cluster, ClusterPool
 from kajitori.testing.waiting import holds
 

@@ -19,8 +19,8 @@ from kajitori.api.meta import Object, name_of
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.client.kubeconfig import read_kubeconfig
-from kajitori.datadir.layout import Layout
-from kajitori.host.processes import read_state, worker_name
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host.processes import read_state, worker_name
 from kajitori.kit.clock import SystemClock
 from tools.chaos.history import Outcome, Read, Seen, Write, faults
 from tools.harness.cluster import LIMIT_S, Cluster

@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from kajitori.etcd.process import SETTINGS
+from kajitori.cluster.etcd.process import SETTINGS
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_channel import EtcdAddress

@@ -19,10 +19,10 @@ from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import Object
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.client.interface import Client
-from kajitori.course.checks import etcd_members
+from kajitori.cluster.etcd.local_members import LocalMembers, local_members
 from kajitori.dashboard.etcd import RECORDING
-from kajitori.etcd.local_members import LocalMembers, local_members
 from kajitori.kit.clock import SystemClock
+from kajitori.learn.course.checks import etcd_members
 
 SAMPLE_S, PAUSE_S, LIMIT_S = 0.1, 3.0, 180.0
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.process_identity import read_running
 from kajitori.network.kernel.netns import join_netns
 from tools.harness.cluster import Cluster

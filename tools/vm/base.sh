@@ -21,7 +21,7 @@ systemctl disable docker.service docker.socket firewalld.service
 python3 -m venv /opt/kajitori
 /opt/kajitori/bin/pip install -q --no-index --no-deps /tmp/wheels/*.whl
 echo /mnt/source/src > "$(echo /opt/kajitori/lib/python3*/site-packages)/kajitori.pth"
-printf '#!/opt/kajitori/bin/python\nfrom kajitori.app.main import main\nmain()\n' > /opt/kajitori/bin/kajitori
+printf '#!/opt/kajitori/bin/python\nfrom kajitori.cli.main import main\nmain()\n' > /opt/kajitori/bin/kajitori
 chmod +x /opt/kajitori/bin/kajitori
 
 # The kernel is unpacked instead of installed: a full initramfs takes long to build and to boot in emulation.

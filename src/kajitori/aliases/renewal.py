@@ -6,11 +6,11 @@ import sys
 import time
 from pathlib import Path
 
-from kajitori.certificates.renewal import renew
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_record
-from kajitori.host.processes import components_of
+from kajitori.cluster.certificates.renewal import renew
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.host.processes import components_of
+from kajitori.kit.errors import CommandError
 
 
 def main() -> None:

@@ -1,6 +1,5 @@
-"""The command line: commands, options and output. `app` implements the commands.
+"""The command line. A command parses its options, imports its implementation and prints the result.
 
-`main` is the root command, `commands` has the click commands, and `options` declares their options. Commands call the
-protocol in `interface`, which returns the values of `reports`; `output` prints them. `console` shows progress and
-warnings, and `help` and `reference` produce the help texts and the manual's option tables.
+`main` is the console script, `commands` has the click commands, and `options` those that they share. `output` prints
+tables and JSON, and `help` and `reference` produce the help texts and the manual's option tables.
 """

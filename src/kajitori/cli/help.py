@@ -9,15 +9,6 @@ import click
 _SHOW_ALL = "kajitori.help_all"
 
 
-class SectionOption(click.Option):
-    """An option that the help lists under a heading. `--help` omits upstream's flags if the command has --help-all."""
-
-    def __init__(self, *arguments: Any, section: str, is_advanced: bool = False, **named: Any) -> None:
-        super().__init__(*arguments, **named)
-        self.section = section
-        self.is_advanced = is_advanced
-
-
 class Command(click.Command):
     """The first paragraph of its docstring is the summary. `examples` are command lines, printed as they are."""
 

@@ -1,5 +1,6 @@
-"""The root command. It lists the commands, and imports a command's module only when that command is used."""
+"""The console script and the root command. It lists the commands, and imports each only when it is used."""
 
+import gc
 import importlib
 import os
 import sys
@@ -10,8 +11,12 @@ import click
 
 from kajitori import __version__
 from kajitori.cli.help import Group
-from kajitori.cli.interface import Application, CommandError
 from kajitori.cli.options.repeated import warn_of_repeated_options
+from kajitori.kit import shortcuts
+from kajitori.kit.errors import CommandError
+from kajitori.kit.interpreter import YOUNG_MAX
+from kajitori.kit.system.console import use_utf8
+from kajitori.kit.system.users import is_root
 from kajitori.kit.terminal import printable
 
 SECTIONS = {
@@ -118,8 +123,8 @@ class _Root(Group):
             self.write_commands(formatter, title, names, max(map(len, _MODULES)))
 
 
-def build_cli(application: Application) -> click.Group:
-    """The root command. Commands receive the application through `click.pass_obj`."""
+def build_cli() -> click.Group:
+    """The root command."""
     root = _Root(
         "kajitori",
         commands=_LazyCommands(),
@@ -130,15 +135,15 @@ def build_cli(application: Application) -> click.Group:
             "kajitori kubectl get nodes     # use it",
             "kajitori down --purge          # delete it",
         ),
-        context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 120, "obj": application},
+        context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 120},
     )
     return click.version_option(__version__, prog_name="kajitori")(root)
 
 
-def run(application: Application) -> int:
+def run() -> int:
     """Run a command. Returns the exit code: 0 success, 1 a failure with one clear line on stderr, 2 a usage error."""
     try:
-        build_cli(application).main(prog_name="kajitori", standalone_mode=False)
+        build_cli().main(prog_name="kajitori", standalone_mode=False)
     except CommandError as error:
         click.echo("\n".join(map(printable, f"kajitori: {error}".split("\n"))), err=True)
         return error.exit_code
@@ -163,3 +168,22 @@ def run(application: Application) -> int:
         click.echo(f"kajitori: {what}: this is a bug in Kajitori; report it with the traceback above", err=True)
         return 1
     return 0
+
+
+def _find_system_programs() -> None:
+    """`su` and cron give root a PATH without the directories of nft, iptables and runc."""
+    present = os.environ.get("PATH", os.defpath).split(os.pathsep)
+    os.environ["PATH"] = os.pathsep.join([*present, *(each for each in ("/usr/sbin", "/sbin") if each not in present)])
+
+
+def main() -> None:
+    use_utf8()
+    try:
+        shortcuts.turned_off()
+    except ValueError as error:
+        sys.exit(f"kajitori: {error}")
+    # Imports create few cycles, and the default threshold of 700 would spend a tenth of their time looking for them.
+    gc.set_threshold(YOUNG_MAX)
+    if is_root():
+        _find_system_programs()
+    sys.exit(run())

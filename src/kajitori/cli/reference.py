@@ -5,11 +5,11 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import click
 
-from kajitori.cli.options.apiserver import APISERVER
-from kajitori.cli.options.controllers import CONTROLLERS_OF_CLUSTER
-from kajitori.cli.options.proxy import PROXY
+from kajitori.app.flags.apiserver import APISERVER
+from kajitori.app.flags.controllers import CONTROLLERS_OF_CLUSTER
+from kajitori.app.flags.proxy import PROXY
+from kajitori.app.flags.table import OptionTable
 from kajitori.cli.options.shared import NAME_HELP
-from kajitori.cli.options.table import OptionTable
 
 SHARED: Mapping[str, OptionTable] = {table.title: table for table in (APISERVER, CONTROLLERS_OF_CLUSTER, PROXY)}
 """Tables that several commands use, or that are too long for one command's section; each has its own section."""

@@ -11,7 +11,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import WireClient, error_of
 from kajitori.client.wire import WireResponse, read_all
 from kajitori.kit.clock import Clock
-from kajitori.shell.call import Connection
+from kajitori.learn.shell.call import Connection
 
 USER_AGENT = "kajitori-dashboard"
 

@@ -7,7 +7,7 @@ from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params
-from kajitori.shell.session import Exit, Shell
+from kajitori.learn.shell.session import Exit, Shell
 
 FILES_MAX = 64
 CHARACTERS_MAX = 500_000

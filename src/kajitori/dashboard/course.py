@@ -12,18 +12,18 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting, name_of
 from kajitori.api.objects.pods import pod_requests
 from kajitori.api.values import quantity
-from kajitori.course import classroom
-from kajitori.course.catalogue import read_lessons, with_built_in
-from kajitori.course.checks import check_step
-from kajitori.course.lesson import Lesson
 from kajitori.dashboard.calls import Call
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
+from kajitori.learn.course import classroom
+from kajitori.learn.course.catalogue import read_lessons, with_built_in
+from kajitori.learn.course.checks import check_step
+from kajitori.learn.course.lesson import Lesson
+from kajitori.learn.traffic.routing import destination
 from kajitori.sim.load import LOAD, load_of
-from kajitori.traffic.routing import destination
 
 if TYPE_CHECKING:
-    from kajitori.course.scoring import LearnerScore
+    from kajitori.learn.course.scoring import LearnerScore
 
 REQUESTS_MAX = 100
 WRITES = ("startLesson", "endLesson", "installScoring", "setLoad")

@@ -15,9 +15,9 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import IO, Any
 
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.failure import about_file
+from kajitori.cluster.datadir.failure import about_file
 from kajitori.kit.distribution import install_command
+from kajitori.kit.errors import CommandError
 
 STANDARD_INPUT = Path("-")
 SKIPPED_BYTES_MIN = 1 << 20

@@ -11,13 +11,13 @@ from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from pathlib import Path
 
-from kajitori.cli.console import progress, warn
-from kajitori.cli.interface import CommandError
 from kajitori.images.cache import cache_folder, mark_used, trim
 from kajitori.images.files import write_files_layer
 from kajitori.images.mirrors import host_sources, keyring_options
 from kajitori.images.oci import Layer, write_archive
 from kajitori.images.spec import ImageDefinition, read_definition
+from kajitori.kit.console import progress, warn
+from kajitori.kit.errors import CommandError
 
 # Files that no container reads, and leftovers of the build.
 _LEFT_OUT = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")

@@ -4,10 +4,11 @@ import contextlib
 import shutil
 from pathlib import Path
 
-from kajitori.cli.interface import CommandError, DockerfileOptions
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.images.load import load_images, nodes_to_load_into
 from kajitori.images.node_images import NodeImages, local_nodes
+from kajitori.images.options import DockerfileOptions
+from kajitori.kit.errors import CommandError
 
 
 def build(data_dir: Path, source: Path, options: DockerfileOptions, output: Path | None, *, load: bool) -> Path:

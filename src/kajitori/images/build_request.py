@@ -7,12 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.values.images import parse_image
-from kajitori.cli.interface import CommandError, DockerfileOptions
 from kajitori.images.dockerfile.ignore import ignore_file
 from kajitori.images.dockerfile.outline import Outline, outline
 from kajitori.images.dockerfile.syntax import parse
 from kajitori.images.oci import canonical_name
+from kajitori.images.options import DockerfileOptions
 from kajitori.images.platforms import Platform
+from kajitori.kit.errors import CommandError
 
 DOCKERFILE_BYTES_MAX = 1 << 20
 _DEFAULT_FILES = ("Dockerfile", "Containerfile", "dockerfile")

@@ -12,14 +12,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.cli.console import warn
-from kajitori.cli.interface import CommandError
 from kajitori.images.build_request import BuildRequest
 from kajitori.images.buildah.registries import hosts_directory
 from kajitori.images.local_images import LocalImages
 from kajitori.images.oci import canonical_name
 from kajitori.images.oci_layout import ImageLayout, unpack
 from kajitori.images.platforms import Platform
+from kajitori.kit.console import warn
+from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.containerd_config import OWN_RUNTIME
 from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, read_host_containerd
 

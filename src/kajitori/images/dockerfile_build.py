@@ -5,14 +5,15 @@ import shutil
 from pathlib import Path
 from typing import Protocol
 
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError, DockerfileOptions
 from kajitori.images.build_request import BuildRequest, build_request
 from kajitori.images.buildah.builder import BuildahBuilder
 from kajitori.images.buildkit import Buildctl, Buildx, Unusable
 from kajitori.images.cache import cache_folder, trim
 from kajitori.images.local_images import LocalImages
 from kajitori.images.node_images import NodeImages
+from kajitori.images.options import DockerfileOptions
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 
 _BUILDKIT = {"buildctl": ("buildctl", Buildctl), "buildx": ("docker", Buildx)}
 """The program and the builder for each value of `--builder`, in the order of preference."""

@@ -7,7 +7,7 @@ import tarfile
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from kajitori.cli.interface import CommandError
+from kajitori.kit.errors import CommandError
 
 _LINKS_MAX = 40
 """The kernel's limit on symbolic links in one path."""

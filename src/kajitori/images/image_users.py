@@ -6,8 +6,8 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, is_deleting, name_of, namespace_of
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.client.interface import Client
-from kajitori.credentials.administrator import ask
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.images.oci import canonical_name
 
 NAMED_MAX = 10

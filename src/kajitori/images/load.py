@@ -10,15 +10,15 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-from kajitori.cli.console import progress, warn
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_record
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
 from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
 from kajitori.images.archive_input import plain_tar, shown, write_missing
 from kajitori.images.image_users import listed, nodes_having, pods_and_nodes, pods_with_old_image
 from kajitori.images.node_images import NodeImages, local_nodes
 from kajitori.images.platforms import Platform
+from kajitori.kit.console import progress, warn
+from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 LOADS_AT_ONCE = 2

@@ -10,11 +10,11 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from kajitori.api.values.images import parse_image
-from kajitori.cli.console import progress, warn
 from kajitori.images.cache import mark_used
 from kajitori.images.node_images import NodeImages, StoredImage
 from kajitori.images.oci_layout import ImageLayout, unpack
 from kajitori.images.platforms import Platform
+from kajitori.kit.console import progress, warn
 
 
 class LocalImages:

@@ -4,13 +4,13 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
-from kajitori.cli.reports import ImageSummary
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.reports import ImageSummary
 from kajitori.images.image_users import listed, pods_and_nodes, pods_using
 from kajitori.images.node_images import NodeImages, StoredImage, local_nodes
 from kajitori.images.oci import canonical_name
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import draft_of
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, sandbox_image
 

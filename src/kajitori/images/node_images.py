@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import require_running
-from kajitori.datadir.record import require_record
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import require_running
+from kajitori.cluster.datadir.record import require_record
+from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command
 
 

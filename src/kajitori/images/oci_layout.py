@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import IO
 
 from kajitori.api.meta import Object
-from kajitori.cli.interface import CommandError
 from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
 from kajitori.images.oci import CONFIG_TYPE, MANIFEST_TYPE, Layer, descriptor_of, layer_descriptor, write_image
 from kajitori.images.platforms import Platform
+from kajitori.kit.errors import CommandError
 
 _COMPRESSIONS = {b"\x1f\x8b": "+gzip", b"\x28\xb5\x2f\xfd": "+zstd"}
 

@@ -20,8 +20,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.cli.interface import CommandError
 from kajitori.images.files import walk
+from kajitori.kit.errors import CommandError
 
 _KEYS: dict[str, type] = {"name": str, "packages": list, "suite": str, "files": dict, "config": dict, "run": list}
 _CONFIG_KEYS: dict[str, type] = {

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from kajitori.app.test_cluster.containers import container_cluster, load_image
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_record
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
+from kajitori.kit.errors import CommandError
 from kajitori.testing.handle import Cluster
 from kajitori.testing.observed import POLL_S
 

@@ -19,7 +19,7 @@ from kajitori.app.test_cluster.environment import environment_for
 from kajitori.app.test_cluster.requests import UNDISTURBED, UNDISTURBED_KUBECONFIG
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig, write_kubeconfig
-from kajitori.host.kubectl import kubectl_path
+from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.testing.isolation import DEFAULTS
 from kajitori.testing.observed import POLL_S, Fault, RecordedRequest

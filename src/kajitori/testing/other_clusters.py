@@ -14,7 +14,7 @@ from unittest.mock import patch
 from urllib.parse import urlsplit
 
 from kajitori.api.yaml_documents import YamlError, load_yaml
-from kajitori.cli.options.clusters import default_data_dir
+from kajitori.cluster.datadir.locations import default_data_dir
 
 Address = tuple[str, int]
 

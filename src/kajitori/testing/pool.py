@@ -18,12 +18,12 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Self
 
+from kajitori.app.flags.features import feature_flags
 from kajitori.app.test_cluster.environment import CACHE
 from kajitori.app.test_cluster.server_flags import for_test_cluster
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.features import feature_flags
+from kajitori.cluster.host.linux_features import require_linux
 from kajitori.configuration.section import BadConfiguration
-from kajitori.host.linux_features import require_linux
+from kajitori.kit.errors import CommandError
 from kajitori.kit.interpreter import module_command
 from kajitori.kit.system import signals
 from kajitori.sim.groups import Nodes, checked_nodes

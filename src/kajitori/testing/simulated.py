@@ -17,7 +17,6 @@ from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.server import ApiServer, ApiServerConfig
-from kajitori.app.test_cluster.kubelets import SimulatedKubelets
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import PatchType
 from kajitori.configuration.feature_gates import read_features
@@ -29,6 +28,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import Nodes, shapes_of
+from kajitori.sim.kubelets import SimulatedKubelets
 from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.testing.secured import secured_server

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.commands import certificates as report
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from tests.support.command_line import kajitori
 
 NOW_S = 1_800_000_000.0

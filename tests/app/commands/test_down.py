@@ -12,14 +12,14 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.commands.down import down
-from kajitori.cli.interface import CommandError
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir import data_dir
-from kajitori.datadir.data_dir import is_ours, reject_foreign, reject_unmountable
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running
-from kajitori.datadir.record import ClusterRecord, write_record
-from kajitori.host.processes import ComponentState, is_component, started_now, write_state
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.data_dir import is_ours, reject_foreign, reject_unmountable
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.host.processes import ComponentState, is_component, started_now, write_state
+from kajitori.kit.errors import CommandError
 from tests.support.command_line import kajitori
 
 ALONE = ClusterRecord(nodes=0)

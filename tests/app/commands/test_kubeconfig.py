@@ -6,12 +6,12 @@ import pytest
 import yaml
 
 from kajitori.app.commands.kubeconfig import kubeconfig_text
-from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import read_kubeconfig
-from kajitori.credentials.prepare import alternative_names, prepare
-from kajitori.datadir.known_servers import write_servers
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ETCD, ClusterRecord, write_record
+from kajitori.cluster.credentials.prepare import alternative_names, prepare
+from kajitori.cluster.datadir.known_servers import write_servers
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ETCD, ClusterRecord, write_record
+from kajitori.kit.errors import CommandError
 
 NOW_S = 1_800_000_000.0
 

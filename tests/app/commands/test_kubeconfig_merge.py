@@ -12,11 +12,11 @@ import yaml
 
 from kajitori.app.commands.down import down
 from kajitori.app.commands.kubeconfig_merge import merge_kubeconfig
-from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import read_kubeconfig
-from kajitori.datadir.layout import Layout
-from kajitori.host import user_kubeconfig
-from kajitori.host.kubectl import kubectl_path
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host import user_kubeconfig
+from kajitori.cluster.host.kubectl import kubectl_path
+from kajitori.kit.errors import CommandError
 from tests.support.command_line import stopped_cluster
 
 OTHER = """\

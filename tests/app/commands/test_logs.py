@@ -10,8 +10,8 @@ import pytest
 from kajitori.app.commands import logs as module
 from kajitori.app.commands.log_bundle import scrubbed, write_bundle
 from kajitori.app.commands.logs import logs
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.kit.errors import CommandError
 from tests.support.command_line import stopped_cluster
 
 

@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.commands import restart
-from kajitori.cli.interface import CommandError
-from kajitori.datadir import data_dir
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import lock_data_dir
-from kajitori.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import lock_data_dir
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
+from kajitori.kit.errors import CommandError
 
 
 @pytest.mark.parametrize(("config", "disk", "why"), [("", "full", "the disk is full"), ("/gone.yaml", "", "gone.yaml")])

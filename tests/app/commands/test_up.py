@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of, reject_server_options
-from kajitori.cli.interface import CommandError, UpOptions
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.kit.errors import CommandError
 
 DATA = Path("/d")
 

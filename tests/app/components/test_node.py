@@ -8,10 +8,10 @@ import pytest
 from kajitori.api.kinds.core import NODE
 from kajitori.api.times import timestamp
 from kajitori.app.components.node import _Node, _node_ready
-from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
 

@@ -11,7 +11,7 @@ import pytest
 
 from kajitori.app.playground import contents, export
 from kajitori.app.playground.downloads import Pin, cache_folder, fetched
-from kajitori.cli.interface import CommandError
+from kajitori.kit.errors import CommandError
 
 PIN = Pin("example", "1.0", hashlib.sha256(b"right\n").hexdigest())
 SERVER_ONLY = ("aliases.", "apiserver.encryption.", "kit.", "network.", "storage.")

@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from kajitori.app.playground import store
-from kajitori.app.playground.store import SavedStorage
+from kajitori.learn.playground.store import SavedStorage
 from kajitori.storage.interface import Delete, Put, TooLarge
 
 POD = "/registry/core/pods/default/"

@@ -15,16 +15,16 @@ from kajitori.apiserver.authn import pki_files
 from kajitori.apiserver.authn.chain import Anonymous
 from kajitori.apiserver.authn.trust import TrustSettings
 from kajitori.apiserver.http.tls import KeyPair
+from kajitori.app.flags.apiserver import OPTIONS
 from kajitori.app.settings.apiserver import read_settings
-from kajitori.cli.interface import CommandError
 from kajitori.cli.main import run
-from kajitori.cli.options.apiserver import OPTIONS
-from kajitori.cli.options.option import renewed
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_record
+from kajitori.cluster.host.processes import STOP_LIMIT_S, stop_limit_s
+from kajitori.configuration.option import renewed
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, read_record, write_record
-from kajitori.host.processes import STOP_LIMIT_S, stop_limit_s
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.errors import CommandError
 from kajitori.testing.objects import FakeObjects
 
 

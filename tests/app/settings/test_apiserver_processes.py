@@ -2,9 +2,9 @@ import pytest
 
 from kajitori.app.components.apiserver_links import fingerprint
 from kajitori.app.settings.apiserver_processes import check_processes
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.kit.errors import CommandError
 
 
 @pytest.mark.parametrize(

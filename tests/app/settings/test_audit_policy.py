@@ -18,8 +18,8 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
 from kajitori.app.settings import audit_policy
 from kajitori.app.settings.audit_policy import AUDIT_POLICY, FILE, upgrade_audit_policy
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.controllers.accounts import ACCOUNTS
-from kajitori.datadir.layout import Layout
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.secured import secured_server
 

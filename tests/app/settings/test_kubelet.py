@@ -5,12 +5,13 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of
 from kajitori.app.settings.kubelet import read_settings, reject_impossible
 from kajitori.app.settings.kubelet_table import FIELDS
-from kajitori.cli.interface import CommandError, UpOptions
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.configuration.support import Support, markdown
-from kajitori.datadir.record import ClusterRecord
+from kajitori.kit.errors import CommandError
 from kajitori.kubelet.config import KubeletConfig, Verification
 from kajitori.kubelet.node.machine import read_machine
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of
 from kajitori.app.settings.scheduler import (
     leading_options,
@@ -17,12 +18,13 @@ from kajitori.app.settings.scheduler import (
     whole_configuration,
     write_configuration,
 )
-from kajitori.cli.interface import CommandError, ComponentOptions, UpOptions
 from kajitori.cli.main import run
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
-from kajitori.credentials.access import access_of
-from kajitori.datadir.record import ClusterRecord
-from kajitori.host.processes import components_of
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.credentials.access import access_of
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.host.processes import components_of
+from kajitori.kit.errors import CommandError
 from kajitori.scheduler.scheduler import NAME
 
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"

@@ -7,13 +7,13 @@ import pytest
 
 from kajitori.apiserver.audit.policy import Level
 from kajitori.apiserver.requests.interfaces import Attributes, User
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.kubelet import read_settings as read_kubelet_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, options_of, secured, still_readable
-from kajitori.cli.interface import UpOptions
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ADMINISTRATORS, MASTERS, ClusterRecord
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ADMINISTRATORS, MASTERS, ClusterRecord
 
 JANE = User("jane", ("system:authenticated",))
 OWN_KEY = "--encryption-provider-config={data-dir}/settings/encryption.yaml"

@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.app.flags.apiserver import APISERVER
 from kajitori.app.settings.runtime_config import read_runtime_config
 from kajitori.app.test_cluster.server_flags import checked, flags_of
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.apiserver import APISERVER
 from kajitori.client.blocking import BlockingClient
 from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.kit.errors import CommandError
 from tools.harness.ports import free_port
 
 KAJITORI = str(Path(sys.executable).parent / "kajitori")

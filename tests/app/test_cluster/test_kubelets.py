@@ -3,7 +3,7 @@
 import pytest
 
 from kajitori.api.errors import Invalid
-from kajitori.app.test_cluster.kubelets import SimulatedKubelets
+from kajitori.sim.kubelets import SimulatedKubelets
 from kajitori.sim.load import LOAD
 from kajitori.sim.node import FAILURE
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 from kajitori.app.wiring import component_status as components
 from kajitori.app.wiring.component_status import component_checks
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
-from kajitori.host import processes
-from kajitori.host.processes import ComponentState, write_state
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.host import processes
+from kajitori.cluster.host.processes import ComponentState, write_state
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.health import run_check
 

@@ -7,9 +7,10 @@ import pytest
 
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.app.wiring.leader_election import has_equals, keep_leading, lead, scheduler_lease
-from kajitori.cli.interface import CommandError, ComponentOptions
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
+from kajitori.kit.errors import CommandError
 from kajitori.kit.exposition import Metrics
 from kajitori.testing.cluster import ControlPlane
 

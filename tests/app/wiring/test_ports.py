@@ -6,8 +6,8 @@ from collections.abc import Iterator
 import pytest
 
 from kajitori.app.wiring.ports import Claim, claims, reject_taken_ports
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.kit.errors import CommandError
 
 
 @pytest.fixture(params=[socket.SOCK_STREAM, socket.SOCK_DGRAM])

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from kajitori.app.wiring.version_skew import reject_distant_server, reject_older_server, releases_apart
-from kajitori.cli.interface import CommandError
+from kajitori.kit.errors import CommandError
 from kajitori.kit.version import VERSION, release_of
 from kajitori.testing.cluster import ControlPlane
 

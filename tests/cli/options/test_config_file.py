@@ -5,14 +5,14 @@ from unittest import mock
 
 import pytest
 
-from kajitori.cli.interface import UpOptions
+from kajitori.app.commands.options import UpOptions
 from tests.support.command_line import kajitori
 
 
 def parsed(*arguments: object) -> UpOptions:
-    application = mock.Mock()
-    assert kajitori("up", *arguments, application=application) == 0
-    return application.up.call_args.args[0]
+    fake = mock.Mock()
+    assert kajitori("up", *arguments, fake=fake) == 0
+    return fake.up.call_args.args[0]
 
 
 def test_a_file_is_equivalent_to_options_and_has_paths_relative_to_itself(tmp_path: Path) -> None:
@@ -66,9 +66,9 @@ def test_the_command_line_takes_precedence(tmp_path: Path) -> None:
 def test_a_mistake_names_the_file_and_starts_nothing(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, why: str
 ) -> None:
-    application, file = mock.Mock(), tmp_path / "cluster.yaml"
+    fake, file = mock.Mock(), tmp_path / "cluster.yaml"
     file.write_text(text)
-    assert kajitori("up", "--config", file, application=application) == 1
+    assert kajitori("up", "--config", file, fake=fake) == 1
     error = capsys.readouterr().err
     assert error.startswith(f"kajitori: {file}: ") and why in error
-    assert not application.up.called
+    assert not fake.up.called

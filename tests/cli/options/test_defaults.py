@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import pytest
 
+from kajitori.app.flags.apiserver import APISERVER
+from kajitori.app.flags.controllers import CONTROLLERS_OF_CLUSTER
+from kajitori.app.flags.proxy import PROXY
+from kajitori.app.flags.table import OptionTable
 from kajitori.app.settings import apiserver, controllers
-from kajitori.cli.options.apiserver import APISERVER
-from kajitori.cli.options.controllers import CONTROLLERS_OF_CLUSTER
-from kajitori.cli.options.proxy import PROXY
-from kajitori.cli.options.table import OptionTable
-from kajitori.nodes import proxy_settings as proxy
+from kajitori.cluster.nodes import proxy_settings as proxy
 
 
 def apiserver_settings(flags: Sequence[str]) -> object:

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.nodes import teardown
+from kajitori.cluster.nodes.teardown import check_purgeable
+from kajitori.kit.errors import CommandError
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.plugins import root
 from kajitori.kubelet.plugins.paths import NODE_DIRECTORIES, host_path
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
-from kajitori.nodes import teardown
-from kajitori.nodes.teardown import check_purgeable
 
 PRIVATE = ("unshare", "--mount", "--propagation", "private")
 

@@ -18,9 +18,9 @@ from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.kit.clock import SystemClock
 from tools.harness.cluster import Wait
 from tools.harness.ports import free_port

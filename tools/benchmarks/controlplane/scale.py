@@ -22,7 +22,7 @@ from pathlib import Path
 
 import uvloop
 
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.gc_pauses import LOGGED_FROM_S, PAUSE_MESSAGE
 from tools.benchmarks.controlplane.scale_load import REPLICAS, Load, load_on, say
 from tools.benchmarks.controlplane.workloads import end

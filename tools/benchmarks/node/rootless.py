@@ -28,7 +28,7 @@ def memory_by_program(cluster: Cluster) -> Counter[str]:
     """PSS in MB of every process that the cluster has started, from RootlessKit down."""
     listed = subprocess.check_output(("ps", "-ewwo", "pid=,ppid=,comm=,args="), text=True)
     rows = [line.split(None, 3) for line in listed.splitlines()]
-    own = {pid for pid, _, _, command in rows if f"kajitori.sandbox {cluster.data_dir} " in command}
+    own = {pid for pid, _, _, command in rows if f"kajitori.cluster.sandbox {cluster.data_dir} " in command}
     while children := {pid for pid, parent, _, _ in rows if parent in own} - own:
         own |= children
     found = Counter[str]()

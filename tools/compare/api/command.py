@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from kajitori.api.registry import built_in
-from kajitori.cli.options.features import feature_flags
+from kajitori.app.flags.features import feature_flags
 from kajitori.configuration.feature_gates import read_features
 from kajitori.configuration.section import BadConfiguration
 from kajitori.upstream.api_versions import AVAILABILITY

@@ -12,7 +12,7 @@ import re
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
-from kajitori.shell.syntax import is_complete, parse
+from kajitori.learn.shell.syntax import is_complete, parse
 from tools.compare.kubectl.sides import Result, both_sides
 
 SCRIPTS = Path(__file__).parent

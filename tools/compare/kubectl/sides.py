@@ -17,10 +17,10 @@ from kajitori.apiserver import wiring
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.local_client import ServerWire
 from kajitori.client.wire import WireResponse
-from kajitori.host.kubectl import kubectl_path
+from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.kit.http_parser import encode_head, read_request_head
-from kajitori.shell.call import Output
-from kajitori.shell.session import Exit, Shell
+from kajitori.learn.shell.call import Output
+from kajitori.learn.shell.session import Exit, Shell
 from kajitori.testing.simulated import SimulatedCluster, simulated_cluster
 from kajitori.why.kinds import served_kinds
 

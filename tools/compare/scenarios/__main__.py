@@ -27,7 +27,7 @@ from kajitori.api.meta import Object, name_of
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
-from kajitori.host.kubectl import kubectl_path
+from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from tools.compare.scenarios.generator import random_scenario

@@ -3,11 +3,11 @@
 import time
 from pathlib import Path
 
-from kajitori.certificates.inventory import Certificate, certificates_of
-from kajitori.cli.reports import CertificateStatus
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running
-from kajitori.datadir.record import require_record
+from kajitori.cluster.certificates.inventory import Certificate, certificates_of
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.reports import CertificateStatus
 
 
 def list_certificates(data_dir: Path) -> list[CertificateStatus]:

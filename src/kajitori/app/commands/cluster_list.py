@@ -3,13 +3,13 @@
 from contextlib import suppress
 from pathlib import Path
 
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.clusters import clusters_dir, default_data_dir, usual_data_dir
-from kajitori.cli.reports import ClusterSummary, ForwardedPort
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running, last_on_host
-from kajitori.datadir.record import read_record
-from kajitori.sandbox.registry import registered
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locations import clusters_dir, default_data_dir, usual_data_dir
+from kajitori.cluster.datadir.locks import is_running, last_on_host
+from kajitori.cluster.datadir.record import read_record
+from kajitori.cluster.reports import ClusterSummary, ForwardedPort
+from kajitori.cluster.sandbox.registry import registered
+from kajitori.kit.errors import CommandError
 
 
 def list_clusters() -> list[ClusterSummary]:

@@ -8,8 +8,6 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kajitori.api.errors import Unauthorized
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_user_kubeconfig
@@ -19,9 +17,11 @@ from kajitori.clone.files import read_dump
 from kajitori.clone.live import read_cluster
 from kajitori.clone.settings import WEBHOOK_PLUGINS
 from kajitori.clone.source import CloneError, Source
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.terminal import printable
 from kajitori.network.layout import USUAL_SERVICES

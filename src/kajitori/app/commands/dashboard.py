@@ -11,9 +11,8 @@ from functools import partial
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
+from kajitori.app.commands.options import WhyOptions
 from kajitori.app.commands.why import kubeconfig_files
-from kajitori.cli.console import progress, warn
-from kajitori.cli.interface import CommandError, WhyOptions
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import (
     ClusterAccess,
@@ -23,18 +22,20 @@ from kajitori.client.kubeconfig import (
     current_context,
     read_user_kubeconfig,
 )
+from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.configuration.section import BadConfiguration
-from kajitori.course.catalogue import lesson_files, read_lessons
 from kajitori.dashboard.components import ping
 from kajitori.dashboard.contexts import Context, Contexts
 from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.remote import RemoteCluster
 from kajitori.dashboard.server import Dashboard, Settings
-from kajitori.host.kubectl import kubectl_path
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.console import progress, warn
+from kajitori.kit.errors import CommandError
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.console import has_desktop
+from kajitori.learn.course.catalogue import lesson_files, read_lessons
 
 _ADDRESS = "127.0.0.1"
 

@@ -3,13 +3,13 @@
 import os
 from pathlib import Path
 
-from kajitori.cli.reports import Finding
-from kajitori.datadir.layout import Layout
-from kajitori.host.doctor import node_findings
-from kajitori.host.kernel_checks import LOAD_BR_NETFILTER
-from kajitori.sandbox import requirements
-from kajitori.sandbox.launch import missing_cgroups
-from kajitori.sandbox.registry import is_named
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host.doctor import node_findings
+from kajitori.cluster.host.kernel_checks import LOAD_BR_NETFILTER
+from kajitori.cluster.reports import Finding
+from kajitori.cluster.sandbox import requirements
+from kajitori.cluster.sandbox.launch import missing_cgroups
+from kajitori.cluster.sandbox.registry import is_named
 
 
 def findings(data_dir: Path) -> list[Finding]:

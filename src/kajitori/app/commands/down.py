@@ -8,13 +8,10 @@ import os
 import time
 from pathlib import Path
 
-from kajitori.cli.console import confirm, progress
-from kajitori.cli.interface import CommandError
-from kajitori.cli.reports import Stopped
-from kajitori.datadir import data_dir
-from kajitori.datadir.failure import one_line
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import (
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.failure import one_line
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import (
     hold_host,
     host_holder,
     is_running,
@@ -23,9 +20,12 @@ from kajitori.datadir.locks import (
     remove_host_lock,
     supervisor_of,
 )
-from kajitori.datadir.record import BrokenRecord, ClusterRecord, read_record
-from kajitori.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
-from kajitori.host.service_unit import Service
+from kajitori.cluster.datadir.record import BrokenRecord, ClusterRecord, read_record
+from kajitori.cluster.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
+from kajitori.cluster.host.service_unit import Service
+from kajitori.cluster.reports import Stopped
+from kajitori.kit.console import confirm, progress
+from kajitori.kit.errors import CommandError
 from kajitori.kit.system.console import kill_command
 from kajitori.kit.system.users import is_root
 
@@ -41,19 +41,19 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
     if nodes and not is_root():
         raise CommandError(f"only root can stop the nodes of {root}: sudo kajitori down --data-dir {root}")
     if purge and nodes:
-        from kajitori.nodes.teardown import check_purgeable
+        from kajitori.cluster.nodes.teardown import check_purgeable
 
         for node in nodes:
             check_purgeable(layout, node)
     if purge and not keep_volumes:
         _confirm_loss_of_volumes(layout, yes=yes)
     if purge and record.runs_etcd:
-        from kajitori.etcd.member_removal import leave
+        from kajitori.cluster.etcd.member_removal import leave
 
         leave(layout, record, force=force)
     leaves = purge and record.role.has_joined
     if leaves and is_running(layout):
-        from kajitori.nodes.self_removal import drain_itself
+        from kajitori.cluster.nodes.self_removal import drain_itself
 
         drain_itself(layout, record)
     stop_supervisor(layout, record)
@@ -65,7 +65,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
         # A failure on the host must not leave keys on the disk. The record is kept for another attempt.
         failure = _stop_nodes(layout, record, nodes, purge=purge) if nodes else ""
         if leaves:
-            from kajitori.nodes.self_removal import delete_itself
+            from kajitori.cluster.nodes.self_removal import delete_itself
 
             delete_itself(layout, record)
         if purge and layout.merged_kubeconfigs.exists():
@@ -97,7 +97,7 @@ def _confirm_loss_of_volumes(layout: Layout, *, yes: bool) -> None:
     # A purge removes only the link to a directory elsewhere.
     if layout.volumes.is_symlink() or not data_dir.volume_directories(layout):
         return
-    from kajitori.backup.volume_data import describe_volumes
+    from kajitori.cluster.backup.volume_data import describe_volumes
 
     warning = "--purge deletes the data of these PersistentVolumes (--keep-volumes keeps it):"
     confirm("\n  ".join((warning, *describe_volumes(layout))), "Delete this data?", yes=yes)
@@ -116,7 +116,7 @@ def _record_of_folders(layout: Layout) -> ClusterRecord:
     """A record that fits the names of the nodes' directories, for stopping them."""
     if not (nodes := layout.node_folders()):
         return ClusterRecord(nodes=0)
-    from kajitori.nodes.teardown import record_of_nodes
+    from kajitori.cluster.nodes.teardown import record_of_nodes
 
     return record_of_nodes(nodes)
 
@@ -149,8 +149,8 @@ def _end_supervisor(pid: int, limit_s: float) -> None:
 def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], *, purge: bool) -> str:
     """Stop all nodes, even if one fails. Returns the errors in one line, empty when all are stopped."""
     # Imported here, because a control plane without nodes needs nothing of this.
-    from kajitori.nodes.host_nodes import HostNode, nodes_on_host
-    from kajitori.nodes.teardown import node_is_running, stop_nodes
+    from kajitori.cluster.nodes.host_nodes import HostNode, nodes_on_host
+    from kajitori.cluster.nodes.teardown import node_is_running, stop_nodes
 
     own = {HostNode(layout.root, name) for name in nodes}
     with hold_host() as is_held:

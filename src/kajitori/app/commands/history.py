@@ -12,12 +12,13 @@ from urllib.parse import urlencode
 from kajitori.api.kinds import journal
 from kajitori.api.redaction import redacted
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.cli.console import warn
-from kajitori.cli.interface import CommandError, WhyOptions
-from kajitori.cli.reports import ObjectChange
+from kajitori.app.commands.options import WhyOptions
 from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
 from kajitori.client.kubeconfig import KubeconfigError
+from kajitori.cluster.reports import ObjectChange
 from kajitori.history.kinds import kind_of_crd, resource_of
+from kajitori.kit.console import warn
+from kajitori.kit.errors import CommandError
 
 _NOISY = frozenset({"leases", "events", "componentstatuses"})
 """Kinds that are left out unless they are named: they change without a user's action, or only describe other

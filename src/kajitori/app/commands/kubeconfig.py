@@ -5,13 +5,13 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from kajitori.cli.interface import CommandError
-from kajitori.credentials.prepare import alternative_names
-from kajitori.datadir.addresses import reached_at
-from kajitori.datadir.known_servers import read_servers
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_server
-from kajitori.datadir.sandbox import HOST_ADDRESS
+from kajitori.cluster.credentials.prepare import alternative_names
+from kajitori.cluster.datadir.addresses import reached_at
+from kajitori.cluster.datadir.known_servers import read_servers
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_server
+from kajitori.cluster.datadir.sandbox import HOST_ADDRESS
+from kajitori.kit.errors import CommandError
 
 
 def kubeconfig_text(data_dir: Path, server: str) -> str:

@@ -14,18 +14,18 @@ from typing import Any
 
 from kajitori.api.yaml_documents import load_yaml
 from kajitori.app.commands.kubeconfig import kubeconfig_text
-from kajitori.cli.console import progress, warn
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.clusters import clusters_dir
-from kajitori.cli.reports import MergedContext
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_server
-from kajitori.host.service_unit import USUAL
-from kajitori.host.user import invoking_user
-from kajitori.host.user_kubeconfig import LISTS, Document, editing, read_document
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.cluster.datadir.record import require_server
+from kajitori.cluster.host.service_unit import USUAL
+from kajitori.cluster.host.user import invoking_user
+from kajitori.cluster.host.user_kubeconfig import LISTS, Document, editing, read_document
+from kajitori.cluster.reports import MergedContext
+from kajitori.cluster.sandbox.registry import registered
+from kajitori.kit.console import progress, warn
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system.users import User, acting_as
-from kajitori.sandbox.registry import registered
 
 EXTENSION = "kajitori.io/cluster"
 

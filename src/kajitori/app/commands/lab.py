@@ -7,10 +7,11 @@ from pathlib import Path
 from kajitori import lab
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import dump_yaml
+from kajitori.app.commands.options import LabOptions, WhyOptions
 from kajitori.app.commands.why import query_cluster
-from kajitori.cli.interface import CommandError, LabOptions, WhyOptions
-from kajitori.cli.reports import LabOutcome
 from kajitori.client.interface import Client
+from kajitori.cluster.reports import LabOutcome
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.lab.inputs.snapshot import KINDS, reduced
 

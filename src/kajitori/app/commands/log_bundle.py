@@ -19,13 +19,13 @@ from kajitori.api.redaction import HIDDEN
 from kajitori.app.commands.certificates import list_certificates
 from kajitori.app.commands.logs import LogReader, component_logs, program_logs
 from kajitori.app.commands.status import cluster_status
-from kajitori.backup.save import as_command_error
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.failure import one_line
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_record
-from kajitori.host.doctor import node_findings
+from kajitori.cluster.backup.save import as_command_error
+from kajitori.cluster.datadir.failure import one_line
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.host.doctor import node_findings
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import draft_of
 from kajitori.kit.version import program_versions
 

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from kajitori.cli.interface import CommandError
-from kajitori.datadir import data_dir
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.kit.errors import CommandError
 
 POLL_S = 0.25
 _SEPARATE = ("audit", "dns")

@@ -5,11 +5,11 @@ from pathlib import Path
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_is, labels_of, name_of
 from kajitori.api.objects.machines import SIMULATED
-from kajitori.cli.reports import NodeSummary
-from kajitori.credentials.administrator import ask
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import require_running
-from kajitori.datadir.record import ClusterRecord, require_server
+from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import require_running
+from kajitori.cluster.datadir.record import ClusterRecord, require_server
+from kajitori.cluster.reports import NodeSummary
 
 _ROLE = "node-role.kubernetes.io/"
 

@@ -13,34 +13,34 @@ from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import annotations_of, condition_is, name_of
 from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.app.commands.status import ask_api
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
-from kajitori.credentials.administrator import ask
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir.cluster_network import cluster_network
-from kajitori.datadir.failure import last_words, one_line
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running, supervisor_of
-from kajitori.datadir.network_options import reject_copy, reject_further_nodes
-from kajitori.datadir.record import ClusterRecord, require_record, require_server, write_record
-from kajitori.datadir.sandbox import this_sandbox
-from kajitori.etcd.member_removal import forget
-from kajitori.host.doctor import reject_missing
-from kajitori.host.processes import READ_AGAIN, handles, read_state
+from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir.cluster_network import cluster_network
+from kajitori.cluster.datadir.failure import last_words, one_line
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running, supervisor_of
+from kajitori.cluster.datadir.network_options import reject_copy, reject_further_nodes
+from kajitori.cluster.datadir.record import ClusterRecord, require_record, require_server, write_record
+from kajitori.cluster.datadir.sandbox import this_sandbox
+from kajitori.cluster.etcd.member_removal import forget
+from kajitori.cluster.host.doctor import reject_missing
+from kajitori.cluster.host.processes import READ_AGAIN, handles, read_state
+from kajitori.cluster.nodes.deregistration import forget_server, let_go
+from kajitori.cluster.nodes.drain import drain_node
+from kajitori.cluster.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
+from kajitori.cluster.nodes.teardown import remove_node_traces, stop_node
+from kajitori.cluster.sandbox.control import request
+from kajitori.cluster.sandbox.port_sync import node_group, replacement
 from kajitori.kit.clock import SystemClock, within
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 from kajitori.kit.linux import process_exit
 from kajitori.kit.system.locks import locked_directory
 from kajitori.kit.system.users import is_root
 from kajitori.network.errors import NetworkError
 from kajitori.network.podnet.host import prepare_host
-from kajitori.nodes.deregistration import forget_server, let_go
-from kajitori.nodes.drain import drain_node
-from kajitori.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
-from kajitori.nodes.teardown import remove_node_traces, stop_node
-from kajitori.sandbox.control import request
-from kajitori.sandbox.port_sync import node_group, replacement
 from kajitori.sim.node import NAME_PREFIX
 
 READY_LIMIT_S, READY_LOOK_S = 120.0, 0.2

@@ -3,11 +3,12 @@
 from collections.abc import Awaitable, Callable
 
 from kajitori.api.meta import Object
+from kajitori.app.commands.options import HistoryQuery, WhyOptions
 from kajitori.app.commands.why import query_cluster
-from kajitori.cli.interface import CommandError, HistoryQuery, WhyOptions
 from kajitori.client.interface import Client
 from kajitori.history.objects import Selection, erase_history, object_history, recent_changes
 from kajitori.history.reading import NoJournal
+from kajitori.kit.errors import CommandError
 
 
 def history_of(options: WhyOptions, query: HistoryQuery) -> Object:

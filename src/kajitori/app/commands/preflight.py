@@ -7,18 +7,18 @@ from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.app.settings.features import checked_features
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
 from kajitori.app.wiring.ports import claims, reject_taken_ports
-from kajitori.cli.console import warn
-from kajitori.cli.interface import CommandError
-from kajitori.datadir import data_dir
-from kajitori.datadir.cluster_network import cluster_network, reject_missing_family, reject_wrong_network
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running, reject_taken_host
-from kajitori.datadir.network_options import reject_changes, reject_further_nodes
-from kajitori.datadir.record import ETCD, ClusterRecord, read_record
-from kajitori.etcd.member import program
-from kajitori.host.doctor import reject_missing
-from kajitori.host.processes import end_orphans
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.cluster_network import cluster_network, reject_missing_family, reject_wrong_network
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running, reject_taken_host
+from kajitori.cluster.datadir.network_options import reject_changes, reject_further_nodes
+from kajitori.cluster.datadir.record import ETCD, ClusterRecord, read_record
+from kajitori.cluster.etcd.member import program
+from kajitori.cluster.host.doctor import reject_missing
+from kajitori.cluster.host.processes import end_orphans
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.console import warn
+from kajitori.kit.errors import CommandError
 from kajitori.kit.system.users import is_root
 
 
@@ -57,21 +57,21 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
 
         read_controllers_settings(record.controllers, cluster_network(record).pod_cidrs)
     if record.nodes and not record.has_pod_network:
-        from kajitori.nodes.daemons import plugin_directories
+        from kajitori.cluster.nodes.daemons import plugin_directories
 
         configuration, programs = plugin_directories(layout)
         if not any(configuration.glob("*")):
             warn(f"the node stays NotReady until a CNI plugin is in {programs} and {configuration}")
     if record.proxy:
-        from kajitori.nodes.proxy_settings import read_settings as read_proxy_settings
+        from kajitori.cluster.nodes.proxy_settings import read_settings as read_proxy_settings
 
         read_proxy_settings(record.proxy)
 
 
 def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool) -> None:
     from kajitori.app.settings.kubelet import read_settings, reject_impossible
+    from kajitori.cluster.nodes.configurations import kubelet_config
     from kajitori.kubelet.node.machine import read_machine
-    from kajitori.nodes.configurations import kubelet_config
 
     file = kubelet_settings_file(layout, record)
     settings = read_settings(file, in_use=in_use, domain=record.cluster_domain)
@@ -106,7 +106,7 @@ def check_start(layout: Layout, record: ClusterRecord) -> None:
     if before:
         end_orphans(layout)
     if record.nodes:
-        from kajitori.nodes.leftovers import clear_leftovers
+        from kajitori.cluster.nodes.leftovers import clear_leftovers
 
         clear_leftovers(layout, record, adopted=record.node_names if before else ())
     reject_taken_ports(claims(record, ingress=not _ingress_runs(layout, record)))
@@ -134,7 +134,7 @@ def check_servers(layout: Layout, record: ClusterRecord) -> None:
     if not record.has_switch:
         return
     from kajitori.app.wiring.version_skew import reject_skew
-    from kajitori.host.clock_skew import skewed_clocks
+    from kajitori.cluster.host.clock_skew import skewed_clocks
 
     reject_skew(layout, record)
     for server, skew in asyncio.run(skewed_clocks(layout, SystemClock())).items():
@@ -145,6 +145,6 @@ def _ingress_runs(layout: Layout, record: ClusterRecord) -> bool:
     """Whether the Envoy of an earlier run still holds the Ingress ports."""
     if not record.nodes:
         return False
-    from kajitori.nodes.daemons import envoy_runs
+    from kajitori.cluster.nodes.daemons import envoy_runs
 
     return envoy_runs(layout, record.node_names[0])

@@ -9,14 +9,15 @@ from typing import Any
 
 from kajitori import __version__
 from kajitori.app.commands.down import stop_supervisor
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.preflight import check_host, check_settings
 from kajitori.app.commands.up import up
 from kajitori.app.wiring.version_skew import reject_skew
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError, UpOptions
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running, supervisor_of
-from kajitori.datadir.record import require_record
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running, supervisor_of
+from kajitori.cluster.datadir.record import require_record
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 
 
 def restart(data_dir: Path, given: Mapping[str, Any]) -> None:

@@ -8,18 +8,19 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NoReturn
 
-from kajitori.cli.interface import CommandError, UpOptions
-from kajitori.cli.options.clusters import clusters_dir
-from kajitori.datadir import data_dir
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running
-from kajitori.datadir.record import ClusterRecord, read_record
-from kajitori.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
-from kajitori.sandbox import registry
-from kajitori.sandbox.control import connect
-from kajitori.sandbox.entry import run_inside
-from kajitori.sandbox.launch import connect_or_start
-from kajitori.sandbox.requirements import reject_missing
+from kajitori.app.commands.options import UpOptions
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.record import ClusterRecord, read_record
+from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
+from kajitori.cluster.sandbox import registry
+from kajitori.cluster.sandbox.control import connect
+from kajitori.cluster.sandbox.entry import run_inside
+from kajitori.cluster.sandbox.launch import connect_or_start
+from kajitori.cluster.sandbox.requirements import reject_missing
+from kajitori.kit.errors import CommandError
 
 
 def enter(root: Path, *, start: bool, stops: bool = False, writes: Path | None = None) -> None:

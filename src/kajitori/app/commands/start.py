@@ -4,18 +4,18 @@ import asyncio
 import os
 from pathlib import Path
 
-from kajitori.cli.console import progress, warn
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.cluster_network import cluster_network
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
-from kajitori.etcd.member import known_members
-from kajitori.host.service_unit import WITHIN_SERVICE, Service
+from kajitori.cluster.datadir.cluster_network import cluster_network
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.etcd.member import known_members
+from kajitori.cluster.host.service_unit import WITHIN_SERVICE, Service
+from kajitori.cluster.supervisor.background import start_in_background
+from kajitori.cluster.supervisor.forking import become, can_fork, execute_command, fork_command
+from kajitori.cluster.supervisor.progress import next_steps
+from kajitori.kit.console import progress, warn
+from kajitori.kit.errors import CommandError
 from kajitori.kit.interpreter import module_command
 from kajitori.kit.system.foreground import replace_process
-from kajitori.supervisor.background import start_in_background
-from kajitori.supervisor.forking import become, can_fork, execute_command, fork_command
-from kajitori.supervisor.progress import next_steps
 
 
 def start(
@@ -34,7 +34,7 @@ def start(
         unit.start()
         progress(f"{unit.name} runs the cluster; kubeconfig: {layout.kubeconfig}\n{next_steps(layout, record)}")
         return
-    command = module_command("kajitori.supervisor", str(layout.root))
+    command = module_command("kajitori.cluster.supervisor", str(layout.root))
     if wait:
         command.append("--wait")
     _halt_dropped(layout, record)
@@ -61,7 +61,7 @@ def start(
 def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:
     """Stop the containers that a killed cluster left on nodes that are no longer wanted. Their data is kept."""
     if dropped := sorted(set(layout.node_folders()) - set(record.node_names)):
-        from kajitori.nodes.teardown import stop_node
+        from kajitori.cluster.nodes.teardown import stop_node
 
         async def stop() -> None:
             await asyncio.gather(*(stop_node(layout, record, name, purge=False) for name in dropped))
@@ -85,7 +85,7 @@ def _prepare_network(record: ClusterRecord) -> None:
 
 def _containers_run(layout: Layout, record: ClusterRecord) -> bool:
     """Whether a containerd of an earlier run is still alive, which the node agents will take over."""
+    from kajitori.cluster.nodes.daemons import containerd_config
     from kajitori.kit.process_identity import read_running
-    from kajitori.nodes.daemons import containerd_config
 
     return any(read_running(containerd_config(layout, name).pid_file) for name in record.node_names)

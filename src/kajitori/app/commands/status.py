@@ -7,16 +7,16 @@ from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import condition_is, name_of
 from kajitori.app.settings.features import features_of
-from kajitori.cli.reports import ClusterStatus, ComponentStatus
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
-from kajitori.datadir.data_dir import full_disk
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running
-from kajitori.datadir.record import SWITCH_PORT, require_record
-from kajitori.host.clock_skew import skewed_clocks
-from kajitori.host.processes import components_of, is_component, read_state, workers_of
+from kajitori.cluster.datadir.data_dir import full_disk
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.record import SWITCH_PORT, require_record
+from kajitori.cluster.host.clock_skew import skewed_clocks
+from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
+from kajitori.cluster.reports import ClusterStatus, ComponentStatus
 from kajitori.kit.clock import SystemClock
 
 RESPONSE_LIMIT_S = 5.0
@@ -36,7 +36,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         nodes.setdefault(name, "unknown")
     members = {}
     if running and record.runs_etcd:
-        from kajitori.etcd.health import read_members
+        from kajitori.cluster.etcd.health import read_members
 
         members = read_members(layout)
     server = f"127.0.0.1:{record.port if record.role.is_server else SWITCH_PORT}"

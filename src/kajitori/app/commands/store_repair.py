@@ -8,19 +8,19 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api_balancer.choice import remembered
-from kajitori.cli.interface import CommandError
 from kajitori.client.servers import host_and_port, is_address
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir.addresses import outside_addresses, own_address
-from kajitori.datadir.known_servers import read_servers, write_servers
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import lock_data_dir
-from kajitori.datadir.record import ClusterRecord, require_record, write_record
-from kajitori.etcd.member import CLIENT_PORT, member_address
-from kajitori.etcd.membership import go_on_alone, replace_member
+from kajitori.cluster.api_balancer.choice import remembered
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir.addresses import outside_addresses, own_address
+from kajitori.cluster.datadir.known_servers import read_servers, write_servers
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import lock_data_dir
+from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
+from kajitori.cluster.etcd.member import CLIENT_PORT, member_address
+from kajitori.cluster.etcd.membership import go_on_alone, replace_member
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.errors import CommandError
 from kajitori.network.family import family_of
 
 

@@ -8,27 +8,28 @@ from pathlib import Path
 
 from kajitori.apiserver.authn.pki import NewKey, new_person_key
 from kajitori.app.commands.down import stop_supervisor
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.preflight import check_servers, check_settings, check_start, stored_record
 from kajitori.app.commands.start import start
 from kajitori.app.settings.features import checked_version, features_of
 from kajitori.app.settings.secure_defaults import making_room, secured, still_readable
-from kajitori.cli.console import warn
-from kajitori.cli.interface import CommandError, UpOptions
-from kajitori.cli.options.cluster import FLAG_FIELDS, STORES, Scope, in_scope
-from kajitori.cli.options.clusters import clusters_dir
-from kajitori.cli.options.option import renewed
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir import data_dir, restore_commit
-from kajitori.datadir.failure import about_file
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.locks import is_running
-from kajitori.datadir.network_options import checked_domain
-from kajitori.datadir.record import ETCD, ClusterRecord, Role, require_record, write_record
-from kajitori.datadir.sandbox import this_sandbox
-from kajitori.etcd.member import member_address, member_name, peer_url, permit_birth
-from kajitori.host.linux_features import require_linux
-from kajitori.host.service_unit import Service
-from kajitori.sandbox.registry import registered
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir import data_dir, restore_commit
+from kajitori.cluster.datadir.failure import about_file
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.network_options import checked_domain
+from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
+from kajitori.cluster.datadir.record import ETCD, ClusterRecord, Role, require_record, write_record
+from kajitori.cluster.datadir.sandbox import this_sandbox
+from kajitori.cluster.etcd.member import member_address, member_name, peer_url, permit_birth
+from kajitori.cluster.host.linux_features import require_linux
+from kajitori.cluster.host.service_unit import Service
+from kajitori.cluster.sandbox.registry import registered
+from kajitori.configuration.option import renewed
+from kajitori.kit.console import warn
+from kajitori.kit.errors import CommandError
 from kajitori.upstream.features import use
 
 
@@ -90,10 +91,10 @@ def _as_one_of_several(layout: Layout, record: ClusterRecord, options: UpOptions
     facts = this_sandbox()
     if is_running(layout) or not (facts or (registered(clusters_dir()).get(layout.root) and not record.nodes)):
         return record
-    from kajitori.sandbox.cluster_ports import with_free_ports
+    from kajitori.cluster.sandbox.cluster_ports import with_free_ports
 
     if facts:
-        from kajitori.sandbox.unsupported import reject_unsupported
+        from kajitori.cluster.sandbox.unsupported import reject_unsupported
 
         reject_unsupported(record)
     if facts and facts.without_limits and record.nodes:
@@ -129,7 +130,7 @@ def _prepare(
             write_record(layout, record)
         prepare(layout, record, time.time(), admin_key)
         if ETCD in (record.store, before.store if before else ""):
-            from kajitori.etcd.move import keep_store
+            from kajitori.cluster.etcd.move import keep_store
 
             keep_store(layout, before, record)
         layout.logs.mkdir(parents=True, exist_ok=True)
@@ -157,7 +158,7 @@ def _wanted_record(layout: Layout, before: ClusterRecord | None, options: UpOpti
     record = record_of(options, before or ClusterRecord())
     if not record.role.has_joined:
         return record
-    from kajitori.certificates.machine_identity import at_present_address
+    from kajitori.cluster.certificates.machine_identity import at_present_address
 
     return at_present_address(layout, record)
 

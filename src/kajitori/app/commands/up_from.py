@@ -6,14 +6,14 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.app.commands.copying import copy_of, show_report, without_webhooks
-from kajitori.cli.interface import CommandError
 from kajitori.clone.build import Copy
 from kajitori.clone.settings import CONTROLLERS
-from kajitori.datadir import data_dir
-from kajitori.datadir.failure import about_file
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.failure import about_file
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import StorageError

@@ -12,13 +12,14 @@ from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.manifests import objects_in
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import YamlError
-from kajitori.cli.interface import CommandError, WhyOptions
+from kajitori.app.commands.options import WhyOptions
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess, Impersonation, KubeconfigError, read_user_kubeconfig
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.client.verbs import WireClient
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.errors import CommandError
 from kajitori.why.access import explain_request
 from kajitori.why.chain import Chain
 from kajitori.why.explanation import Explanation, WhyError

@@ -32,19 +32,20 @@ from kajitori.app.settings.audit_policy import upgrade_audit_policy
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
 from kajitori.app.wiring.component_status import component_checks
-from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.credentials.prepare import alternative_names
+from kajitori.cluster.datadir.addresses import reached_at
+from kajitori.cluster.datadir.cluster_network import cluster_network
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ETCD, MASTERS, ClusterRecord, require_record
+from kajitori.cluster.etcd.member import store_url
+from kajitori.cluster.host.processes import is_component, process_end, read_state
+from kajitori.cluster.host.readiness import notify_ready
+from kajitori.cluster.host.worker import this_worker
 from kajitori.configuration.section import BadConfiguration
-from kajitori.credentials.prepare import alternative_names
-from kajitori.datadir.addresses import reached_at
-from kajitori.datadir.cluster_network import cluster_network
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ETCD, MASTERS, ClusterRecord, require_record
-from kajitori.etcd.member import store_url
-from kajitori.host.processes import is_component, process_end, read_state
-from kajitori.host.readiness import notify_ready
-from kajitori.host.worker import this_worker
 from kajitori.kit.clock import Clock, SystemClock
+from kajitori.kit.errors import CommandError
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Storage, StorageError, Unavailable
 
@@ -103,7 +104,7 @@ def _where(layout: Layout, record: ClusterRecord, options: ComponentOptions) -> 
 
 
 def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> asyncio.Task[None]:
-    from kajitori.etcd.maintenance import Maintenance
+    from kajitori.cluster.etcd.maintenance import Maintenance
     from kajitori.storage.etcd import EtcdStorage
 
     assert isinstance(storage, EtcdStorage)

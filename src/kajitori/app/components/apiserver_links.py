@@ -9,10 +9,10 @@ from typing import cast
 from kajitori import __version__
 from kajitori.apiserver.worker_group import PING, WorkerGroup, committed, respond_to_ping
 from kajitori.apiserver.workers.barrier import AnnouncingStorage
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.flags import Flags
-from kajitori.host.worker import Worker
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.host.worker import Worker
 from kajitori.kit.clock import Clock
+from kajitori.kit.errors import CommandError
 from kajitori.kit.link import Link, notice
 from kajitori.kit.shared_numbers import SharedNumbers
 from kajitori.storage.factory import open_storage

@@ -2,10 +2,10 @@
 
 import logging
 
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.addresses import with_port
+from kajitori.kit.errors import CommandError
 
 log = logging.getLogger("kajitori.app")
 

@@ -13,12 +13,13 @@ from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
 from kajitori.app.components.apiserver_pool import Pool
 from kajitori.app.settings.apiserver_processes import check_processes
-from kajitori.cli.interface import CommandError, ComponentOptions
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, require_record
-from kajitori.host.processes import stop_limit_s
-from kajitori.host.readiness import notify_ready
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, require_record
+from kajitori.cluster.host.processes import stop_limit_s
+from kajitori.cluster.host.readiness import notify_ready
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.errors import CommandError
 from kajitori.storage.interface import StorageError
 from kajitori.storage.replica_host import ReplicaHost
 from kajitori.storage.sqlite import SqliteStorage

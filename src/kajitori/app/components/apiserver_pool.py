@@ -14,11 +14,19 @@ from pathlib import Path
 from kajitori.apiserver.worker_group import end_all_loops, seat_table
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.apiserver.workers.call_router import CallRouter
-from kajitori.cli.interface import ComponentOptions
-from kajitori.datadir.failure import last_words, one_line
-from kajitori.datadir.layout import Layout
-from kajitori.host.processes import NOTIFY, Component, command_of, process_end, started_now, worker_name, write_state
-from kajitori.host.worker import Worker
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.datadir.failure import last_words, one_line
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host.processes import (
+    NOTIFY,
+    Component,
+    command_of,
+    process_end,
+    started_now,
+    worker_name,
+    write_state,
+)
+from kajitori.cluster.host.worker import Worker
 from kajitori.kit import process_metrics
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock

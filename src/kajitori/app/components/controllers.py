@@ -12,33 +12,33 @@ from typing import Any
 from kajitori.app.components.controllers_configz import GROUP, in_force
 from kajitori.app.components.role_label import label_own_node
 from kajitori.app.components.scheduling import Scheduling
+from kajitori.app.flags.controllers import WITHOUT_EFFECT
 from kajitori.app.settings.component import warn_of_ignored_flags
 from kajitori.app.settings.controllers import ControllersSettings, read_settings
 from kajitori.app.wiring.leader_election import keep_leading, lead
 from kajitori.app.wiring.ports import claims
 from kajitori.app.wiring.status_port import Status, configuration_page
-from kajitori.cli.interface import ComponentOptions
-from kajitori.cli.options.controllers import WITHOUT_EFFECT
-from kajitori.cli.options.option import renewed
 from kajitori.client.cache import Cache
 from kajitori.client.compaction import Compactor
 from kajitori.client.informer import Trim
 from kajitori.client.interface import Client
 from kajitori.client.service_accounts import ACTING
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.credentials.access import access_of, client_of
+from kajitori.cluster.credentials.identities import CONTROL_PLANE, SCHEDULER
+from kajitori.cluster.datadir.cluster_network import cluster_network
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import read_record, require_record
+from kajitori.cluster.host.readiness import notify_ready
+from kajitori.cluster.nodes.deregistration import forget_departed
+from kajitori.configuration.option import renewed
 from kajitori.controllers.accounts import ACCOUNTS
 from kajitori.controllers.catalogue import chosen
 from kajitori.controllers.run import ControllerManager
-from kajitori.credentials.access import access_of, client_of
-from kajitori.credentials.identities import CONTROL_PLANE, SCHEDULER
-from kajitori.datadir.cluster_network import cluster_network
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import read_record, require_record
-from kajitori.host.readiness import notify_ready
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.services import run_until
 from kajitori.kubelet.node.machine import machine_id
-from kajitori.nodes.deregistration import forget_departed
 
 
 def _settings(options: ComponentOptions) -> tuple[ControllersSettings, tuple[str, ...]]:

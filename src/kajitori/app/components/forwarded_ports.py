@@ -6,13 +6,13 @@ from functools import partial
 
 from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer
-from kajitori.datadir.sandbox import SandboxLayout
+from kajitori.cluster.datadir.sandbox import SandboxLayout
+from kajitori.cluster.sandbox.control import Message, request
+from kajitori.cluster.sandbox.object_ports import ObjectPort, pod_ports, port_of, service_ports
+from kajitori.cluster.sandbox.port_sync import PortSync, node_group
 from kajitori.kit.clock import Clock
 from kajitori.network.gateway.controller import Gateways
 from kajitori.network.ingress.controller import IngressController
-from kajitori.sandbox.control import Message, request
-from kajitori.sandbox.object_ports import ObjectPort, pod_ports, port_of, service_ports
-from kajitori.sandbox.port_sync import PortSync, node_group
 
 
 class ForwardedPorts:

@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, MutableMapping
 
-from kajitori.datadir.failure import leaves, one_line
+from kajitori.cluster.datadir.failure import leaves, one_line
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.network.errors import NetworkError

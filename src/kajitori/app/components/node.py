@@ -15,22 +15,29 @@ from kajitori.app.components.network_condition import NetworkCondition
 from kajitori.app.components.proxy_ports import serve_health, serve_metrics
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file
-from kajitori.certificates.ca_followers import follow_servers
-from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import WatchEventType
-from kajitori.credentials.access import access_of, client_of
-from kajitori.credentials.identities import DNS, INGRESS, PROXY
-from kajitori.datadir.cluster_network import cluster_network
-from kajitori.datadir.failure import leaves
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, require_record, update_format
-from kajitori.datadir.sandbox import this_sandbox
-from kajitori.host.readiness import notify_ready
+from kajitori.cluster.certificates.ca_followers import follow_servers
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.credentials.access import access_of, client_of
+from kajitori.cluster.credentials.identities import DNS, INGRESS, PROXY
+from kajitori.cluster.datadir.cluster_network import cluster_network
+from kajitori.cluster.datadir.failure import leaves
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, require_record, update_format
+from kajitori.cluster.datadir.sandbox import this_sandbox
+from kajitori.cluster.host.readiness import notify_ready
+from kajitori.cluster.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
+from kajitori.cluster.nodes.host_servers import host_loopback
+from kajitori.cluster.nodes.name_conflict import reject_namesake
+from kajitori.cluster.nodes.proxy_settings import read_settings as read_proxy_settings
+from kajitori.cluster.nodes.removal_request import NodeRemoved, leave, watch_for_dismissal
+from kajitori.cluster.sandbox.control import host_socket
 from kajitori.images.distribution import take_over_images
 from kajitori.kit.clock import Clock, SystemClock
+from kajitori.kit.errors import CommandError
 from kajitori.kit.health import Health
 from kajitori.kit.services import run_until
 from kajitori.kubelet.images.peer_images import PeerImages
@@ -62,12 +69,6 @@ from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig, Reports
 from kajitori.network.proxy.rules import RuleConfig
 from kajitori.network.proxy.table import TableConfig
-from kajitori.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
-from kajitori.nodes.host_servers import host_loopback
-from kajitori.nodes.name_conflict import reject_namesake
-from kajitori.nodes.proxy_settings import read_settings as read_proxy_settings
-from kajitori.nodes.removal_request import NodeRemoved, leave, watch_for_dismissal
-from kajitori.sandbox.control import host_socket
 from kajitori.serving.port import StatusPort
 
 IMAGES_LIMIT_S = 60.0

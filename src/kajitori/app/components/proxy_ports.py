@@ -3,7 +3,7 @@
 import asyncio
 
 from kajitori.client.http import HttpClient
-from kajitori.host.component_ports import PROXY_HEALTH_PORT, PROXY_METRICS_PORT
+from kajitori.cluster.host.component_ports import PROXY_HEALTH_PORT, PROXY_METRICS_PORT
 from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Metrics

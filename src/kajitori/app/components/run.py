@@ -7,16 +7,17 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from kajitori.app.settings.features import features_of
-from kajitori.cli.interface import CommandError, ComponentOptions
-from kajitori.datadir.failure import about_file, one_line
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_record
-from kajitori.host.linux_features import require_linux
-from kajitori.host.open_files import open_as_many_files_as_allowed
-from kajitori.host.processes import worker_name
-from kajitori.host.readiness import die_with_parent
-from kajitori.host.worker import this_worker
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.datadir.failure import about_file, one_line
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.host.linux_features import require_linux
+from kajitori.cluster.host.open_files import open_as_many_files_as_allowed
+from kajitori.cluster.host.processes import worker_name
+from kajitori.cluster.host.readiness import die_with_parent
+from kajitori.cluster.host.worker import this_worker
 from kajitori.kit import log
+from kajitori.kit.errors import CommandError
 from kajitori.kit.gc_pauses import logged_collections
 from kajitori.kit.held_modules import hold_modules
 from kajitori.kit.system import event_loop, signals
@@ -102,7 +103,7 @@ def _runner(component: str, layout: Layout) -> Run:
 
         return run_node
     if component == "etcd":
-        from kajitori.etcd.process import run_etcd
+        from kajitori.cluster.etcd.process import run_etcd
 
         return run_etcd
     if component == "simulator":
@@ -110,7 +111,7 @@ def _runner(component: str, layout: Layout) -> Run:
 
         return run_simulator
     if component == "switch":
-        from kajitori.api_balancer.balancer import run_switch
+        from kajitori.cluster.api_balancer.balancer import run_switch
 
         return run_switch
     from kajitori.app.components.controllers import run_controllers, run_scheduler

@@ -15,12 +15,12 @@ from kajitori.app.settings.scheduler import (
     whole_configuration,
 )
 from kajitori.app.wiring.status_port import Status, configuration_page
-from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
-from kajitori.credentials.access import client_of
-from kajitori.credentials.identities import SCHEDULER
-from kajitori.datadir.flags import Flags
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.credentials.access import client_of
+from kajitori.cluster.credentials.identities import SCHEDULER
+from kajitori.cluster.datadir.flags import Flags
 from kajitori.kit.clock import Clock
 from kajitori.kit.system import signals
 from kajitori.scheduler.scheduler import Scheduler, scores_log

@@ -5,7 +5,7 @@ import socket
 from kajitori.api.kinds.core import NODE
 from kajitori.apiserver.bootstrap.server_registration import ServerLocation
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.addresses import with_port
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.machines import machine_of

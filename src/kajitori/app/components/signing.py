@@ -6,8 +6,8 @@ from pathlib import Path
 
 from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.certificates.signer import CAs, check_ca
-from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration, read_file
+from kajitori.kit.errors import CommandError
 
 
 def signing_cas(files: Mapping[str, tuple[Path, Path]] | None) -> CAs | None:

@@ -3,14 +3,14 @@
 import asyncio
 import json
 
-from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.compaction import Compactor
-from kajitori.credentials.access import client_of
-from kajitori.credentials.identities import SIMULATOR
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import require_record
-from kajitori.host.readiness import notify_ready
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.credentials.access import client_of
+from kajitori.cluster.credentials.identities import SIMULATOR
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.host.readiness import notify_ready
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.services import run_until
 from kajitori.sim.groups import shapes_of

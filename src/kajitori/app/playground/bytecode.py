@@ -9,8 +9,8 @@ from tempfile import TemporaryDirectory
 
 from kajitori.app.playground.contents import Files, unzipped
 from kajitori.app.playground.downloads import PYODIDE, cache_folder, failure_of
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 
 _SCRIPT = Path(__file__).with_name("compile.mjs")
 

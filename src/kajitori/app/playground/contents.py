@@ -21,9 +21,9 @@ COPIED = {"PyYAML": "yaml", "tzdata": "tzdata"}
 """Dependencies that work without compiled code, and their packages."""
 
 _OWN_SHIPPED = re.compile(
-    r"(__init__\.py|aliases|api|apiserver|client|configuration|controllers|course|dashboard(?!/static)|history|kit"
-    r"|network|scheduler|serving|shell|sim|storage|traffic|upstream|why"
-    r"|app/(test_cluster/)?__init__\.py|app/test_cluster/kubelets\.py|app/playground/(__init__|cluster|store|worker)\.py)(/|$)"
+    r"(__init__\.py|aliases|api|apiserver|client|configuration|controllers|dashboard(?!/static)|history|kit|learn"
+    r"|network|scheduler|serving|sim|storage|upstream|why"
+    r"|app/__init__\.py|app/playground/(__init__|worker)\.py)(/|$)"
 )
 _OWN_LEFT_OUT = re.compile(
     rf"upstream/(schemas/(?!{re.escape(version_of(MINOR))}/)|\w+\.preview\.json)"

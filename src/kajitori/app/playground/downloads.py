@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 from kajitori.kit.interpreter import module_command
 
 PYTHON, PLATFORM = "3.14", "pyemscripten_2026_0_wasm32"

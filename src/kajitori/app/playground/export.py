@@ -30,11 +30,11 @@ from kajitori.app.playground import contents
 from kajitori.app.playground.bytecode import compiled
 from kajitori.app.playground.contents import Files, of_npm_package, unzipped, used
 from kajitori.app.playground.downloads import APSW, NUMPY, PYODIDE, PYTHON, RE2JS, fetched
-from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
-from kajitori.course.catalogue import lesson_files, read_lessons
 from kajitori.dashboard.assets import STATIC
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
+from kajitori.learn.course.catalogue import lesson_files, read_lessons
 
 POLICY = (
     "default-src 'none'",

@@ -12,11 +12,11 @@ from pathlib import Path, PurePosixPath
 from kajitori.app.commands.dashboard import listen
 from kajitori.app.playground.contents import Files
 from kajitori.app.playground.export import site
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
 from kajitori.dashboard.assets import MEDIA_TYPES
 from kajitori.dashboard.server import CONNECTIONS_MAX, REQUEST_S
 from kajitori.kit.clock import SystemClock, within
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 from kajitori.kit.http_messages import Failure, Request, Response, read_request, send_response
 from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.system import event_loop, signals

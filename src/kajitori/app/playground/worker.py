@@ -19,8 +19,6 @@ from kajitori.api.errors import NotFound, TooManyRequests
 from kajitori.api.meta import Object
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.local_client import ServerWire
-from kajitori.app.playground.cluster import Playground, running
-from kajitori.app.playground.store import SavedStorage
 from kajitori.dashboard import commands
 from kajitori.dashboard.backend import Backend, problem_from
 from kajitori.dashboard.cluster import USER_AGENT, Cluster, problem_of
@@ -31,6 +29,8 @@ from kajitori.dashboard.session import Session
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.interpreter import YOUNG_MAX
 from kajitori.kit.system.hosted_loop import HostedLoop
+from kajitori.learn.playground.cluster import Playground, running
+from kajitori.learn.playground.store import SavedStorage
 
 CONTEXT = "playground"
 REQUESTS_MAX = 256

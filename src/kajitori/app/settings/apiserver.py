@@ -32,9 +32,9 @@ from kajitori.apiserver.services.allocation import NODE_PORTS
 from kajitori.apiserver.wiring import CLUSTER_ISSUER, SecurityConfig
 from kajitori.app.settings.certificates import TlsOptions, read_front_proxy, read_tls, read_trust
 from kajitori.app.settings.runtime_config import ServedVersions, read_runtime_config
-from kajitori.cli.interface import CommandError
+from kajitori.cluster.datadir.flags import Flags
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.flags import Flags
+from kajitori.kit.errors import CommandError
 
 _TOKEN_LIFETIME_S = (3600.0, float(1 << 32))
 """The allowed range of --service-account-max-token-expiration, as upstream has it."""

@@ -1,8 +1,8 @@
 """The options of an API server with several processes: those that are divided, and those that cannot work."""
 
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.kit.errors import CommandError
 
 _MEMORY_MIB_MIN = 64
 

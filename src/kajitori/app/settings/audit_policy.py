@@ -3,8 +3,8 @@
 import hashlib
 import logging
 
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.controllers.accounts import ACCOUNTS
-from kajitori.datadir.layout import Layout
 from kajitori.kit.files import replace_file
 
 log = logging.getLogger("kajitori.app")

@@ -8,9 +8,9 @@ from kajitori.apiserver.authn.front_proxy import HeaderNames
 from kajitori.apiserver.authn.trust import TrustSettings
 from kajitori.apiserver.http.ciphers import openssl_names
 from kajitori.apiserver.http.tls import KeyPair, TlsSettings
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.layout import Layout
 
 _VERSIONS = {"VersionTLS12": ssl.TLSVersion.TLSv1_2, "VersionTLS13": ssl.TLSVersion.TLSv1_3}
 

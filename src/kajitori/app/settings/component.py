@@ -1,4 +1,4 @@
-"""Reads the options of `cli/options/component.py`: the port for health and metrics, and leader election."""
+"""Reads the options of `app/flags/component.py`: the port for health and metrics, and leader election."""
 
 import logging
 from collections.abc import Collection, Sequence
@@ -7,8 +7,8 @@ from pathlib import Path
 from kajitori.app.wiring.leader_election import LeaseSettings
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.client.leader import LeaseTiming
+from kajitori.cluster.datadir.flags import Flags
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.flags import Flags
 from kajitori.serving.guard import OPEN_PATHS
 
 log = logging.getLogger("kajitori.app")

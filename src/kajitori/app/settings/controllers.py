@@ -3,18 +3,18 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kajitori.app.flags.controllers import CONCURRENT
 from kajitori.app.settings.component import lease_of, port_of
 from kajitori.app.settings.controllers_choice import choice_of, server_loops
 from kajitori.app.settings.pod_networks import cluster_cidrs, prefix_lengths
 from kajitori.app.wiring.leader_election import CONTROLLER_MANAGER, LeaseSettings
 from kajitori.app.wiring.status_port import PortSettings
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.controllers import CONCURRENT
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.host.component_ports import CONTROLLERS_PORT
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import Choice
 from kajitori.controllers.settings import AutoscalingSettings, EvictionRates, Settings, Starting
-from kajitori.datadir.flags import Flags
-from kajitori.host.component_ports import CONTROLLERS_PORT
+from kajitori.kit.errors import CommandError
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

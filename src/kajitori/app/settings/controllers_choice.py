@@ -4,9 +4,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from kajitori.cluster.datadir.flags import Flags
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import IN_API_SERVER, Choice, UnknownController
-from kajitori.datadir.flags import Flags
 
 SIGNERS = {
     "kubelet-serving": "kubernetes.io/kubelet-serving",

@@ -3,12 +3,12 @@
 import logging
 from collections.abc import Sequence
 
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.features import GATES, VERSION
+from kajitori.app.flags.features import GATES, VERSION
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.record import ClusterRecord, Role
 from kajitori.configuration.feature_gates import read_features, usable_features
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.record import ClusterRecord, Role
+from kajitori.kit.errors import CommandError
 from kajitori.upstream.features import Features
 
 log = logging.getLogger("kajitori.app")

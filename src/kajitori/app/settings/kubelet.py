@@ -14,9 +14,9 @@ from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.values.quantity import parse, value
 from kajitori.app.settings.kubelet_fields import IGNORED_SIGNALS, RESERVABLE
 from kajitori.app.settings.kubelet_table import DEFAULTS, FIELDS, SETTINGS, ZERO_COUNTS
-from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.configuration.support import Support
+from kajitori.kit.errors import CommandError
 from kajitori.kubelet.config import KubeletConfig, Verification
 from kajitori.kubelet.devices.cpu_topology import format_cpus, read_topology
 from kajitori.kubelet.node.document import allocatable, capacity

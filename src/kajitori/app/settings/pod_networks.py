@@ -3,9 +3,9 @@
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_network
 
+from kajitori.cluster.datadir.address_ranges import ranges_of
+from kajitori.cluster.datadir.flags import Flags
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.address_ranges import ranges_of
-from kajitori.datadir.flags import Flags
 from kajitori.network.family import family_of
 
 _ONE = "node-cidr-mask-size"

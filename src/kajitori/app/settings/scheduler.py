@@ -8,18 +8,19 @@ from pathlib import Path
 from kajitori.api.meta import Object
 from kajitori.api.values.go_durations import duration_text, go_duration
 from kajitori.api.yaml_documents import dump_yaml
+from kajitori.app.flags.scheduler import WITHOUT_EFFECT
 from kajitori.app.settings.component import lease_of, port_of, warn_of_ignored_flags
 from kajitori.app.wiring.leader_election import LeaseSettings, has_equals, scheduler_lease
 from kajitori.app.wiring.status_port import PortSettings
-from kajitori.cli.interface import CommandError, ComponentOptions
-from kajitori.cli.options.scheduler import WITHOUT_EFFECT
 from kajitori.client.leader import LeaseTiming
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, read_record
+from kajitori.cluster.host.component_ports import SCHEDULER_PORT
 from kajitori.configuration.section import BadConfiguration, Section
-from kajitori.datadir.flags import Flags
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, read_record
-from kajitori.host.component_ports import SCHEDULER_PORT
 from kajitori.kit.clock import Clock
+from kajitori.kit.errors import CommandError
 from kajitori.scheduler.configuration.arguments import GATED
 from kajitori.scheduler.configuration.document import SchedulerConfiguration, read_document
 from kajitori.scheduler.configuration.fields import ignored_fields

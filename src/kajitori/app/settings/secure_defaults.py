@@ -12,11 +12,11 @@ from pathlib import Path
 
 from kajitori.app.settings import audit_policy
 from kajitori.app.settings.secure_files import ANONYMOUS, KUBELET, encryption
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.option import renewed
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ADMINISTRATORS, ETCD, ClusterRecord
+from kajitori.configuration.option import renewed
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ADMINISTRATORS, ETCD, ClusterRecord
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 
 _HERE = "{data-dir}"

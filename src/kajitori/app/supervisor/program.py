@@ -3,6 +3,6 @@
 It must be a file: that process has its own release's `kajitori` package loaded, and so lacks `kajitori.aliases`.
 """
 
-from kajitori.supervisor.program import main
+from kajitori.cluster.supervisor.program import main
 
 __all__ = ["main"]

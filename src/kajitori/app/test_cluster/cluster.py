@@ -22,22 +22,22 @@ from kajitori.apiserver.requests.types import Handler
 from kajitori.apiserver.server import ApiServer
 from kajitori.app.settings.apiserver import read_settings
 from kajitori.app.test_cluster.faults import Faults
-from kajitori.app.test_cluster.kubelets import SimulatedKubelets
 from kajitori.app.test_cluster.requests import UNDISTURBED_KUBECONFIG
-from kajitori.cli.interface import CommandError
 from kajitori.client.events import EventRecorder
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.clone.settings import CONTROLLERS
+from kajitori.cluster.datadir.record import MASTERS
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.catalogue import chosen
 from kajitori.controllers.names import Choice
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
-from kajitori.datadir.record import MASTERS
 from kajitori.kit.clock import Clock, SystemClock
+from kajitori.kit.errors import CommandError
 from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import Nodes, shapes_of
+from kajitori.sim.kubelets import SimulatedKubelets
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.storage.interface import Storage
 from kajitori.upstream.features import active

@@ -14,11 +14,11 @@ from kajitori.app.settings.features import features_of
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG, environment_for
 from kajitori.app.test_cluster.server_flags import for_test_cluster
-from kajitori.cli.interface import CannotRun, CommandError
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host.linux_features import require_linux
 from kajitori.configuration.section import BadConfiguration
-from kajitori.datadir.layout import Layout
-from kajitori.host.linux_features import require_linux
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.errors import CannotRun, CommandError
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.foreground import PassOn, running, signal_relay, temporary_directory
 from kajitori.sim.groups import Nodes, checked_nodes
@@ -27,7 +27,7 @@ from kajitori.upstream.features import use
 
 if TYPE_CHECKING:
     from kajitori.clone.build import Copy
-    from kajitori.etcd.local_members import LocalMembers
+    from kajitori.cluster.etcd.local_members import LocalMembers
 
 FORWARDED = (signals.SIGINT, signals.SIGTERM, signals.SIGHUP, signals.SIGQUIT, signals.SIGUSR1, signals.SIGUSR2)
 """The command decides what to do with these. The cluster runs until the command ends."""
@@ -106,7 +106,7 @@ async def _run(
 def _members(folder: Path, count: int) -> "AbstractAsyncContextManager[LocalMembers]":
     require_linux("--etcd")
     try:
-        from kajitori.etcd.local_members import local_members
+        from kajitori.cluster.etcd.local_members import local_members
     except ImportError as error:
         raise CommandError(f"--etcd: {error.name} is missing: pip install 'kajitori[etcd]'") from error
     return local_members(folder / "etcd", count, SystemClock())

@@ -12,15 +12,15 @@ from pathlib import Path
 
 from kajitori.app.commands.sandboxed import create
 from kajitori.app.test_cluster.environment import environment_for
-from kajitori.cli.interface import CannotRun, CommandError
-from kajitori.cli.options.clusters import clusters_dir
-from kajitori.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.cluster.sandbox.launch import connect_or_start, wait_for_end
+from kajitori.cluster.sandbox.registry import register, unregister
+from kajitori.kit.errors import CannotRun, CommandError
 from kajitori.kit.interpreter import module_command
 from kajitori.kit.process_identity import read_running
 from kajitori.kit.system.foreground import signal_relay
 from kajitori.kit.system.processes import end_with_parent
-from kajitori.sandbox.launch import connect_or_start, wait_for_end
-from kajitori.sandbox.registry import register, unregister
 
 _ON_DISK = "/var/tmp"  # noqa: S108 - /tmp is often in memory, and images are large
 _PASSED_ON = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2)

@@ -18,9 +18,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from kajitori.app.flags.apiserver import APISERVER
 from kajitori.app.test_cluster.server_flags import OF_WHOLE_CLUSTERS, RUNTIME_CONFIG, checked, flags_of
-from kajitori.cli.interface import CommandError, ComponentOptions
-from kajitori.cli.options.apiserver import APISERVER
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system.files import program_launcher, program_name, python_launcher
 
@@ -39,7 +40,7 @@ _OF_ETCD = ("advertise-client-urls", "data-dir", "listen-client-urls", "listen-p
 def write_programs(flags: Sequence[str] = ()) -> Path:
     """Write the directory for KUBEBUILDER_ASSETS, with a kubectl, and return it. Its API server gets `flags` before its
     own. Raises CommandError."""
-    from kajitori.host.kubectl import kubectl_path
+    from kajitori.cluster.host.kubectl import kubectl_path
     from kajitori.images.cache import cache_folder
 
     checked(flags_of(flags))
@@ -89,8 +90,8 @@ def run_apiserver(flags: Mapping[str, Sequence[str]]) -> None:
     """Run the API server with upstream's flags; its clients are warned about those that it ignores."""
     from kajitori.app.components.run import run_component
     from kajitori.app.settings.features import features_of
-    from kajitori.datadir.layout import Layout
-    from kajitori.datadir.record import ClusterRecord, write_record
+    from kajitori.cluster.datadir.layout import Layout
+    from kajitori.cluster.datadir.record import ClusterRecord, write_record
     from kajitori.kit.version import with_own_version
 
     implemented, others = checked(flags)

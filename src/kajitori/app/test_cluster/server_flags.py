@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping, Sequence
 
+from kajitori.app.flags.apiserver import APISERVER
+from kajitori.app.flags.features import GATES, VERSION
 from kajitori.app.settings.features import features_of
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.apiserver import APISERVER
-from kajitori.cli.options.features import GATES, VERSION
+from kajitori.kit.errors import CommandError
 
 RUNTIME_CONFIG = "runtime-config"
 """Only servers for tests take this flag: the controllers of other clusters depend on the default API versions."""

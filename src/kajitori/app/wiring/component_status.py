@@ -5,10 +5,10 @@ upstream's components use.
 import asyncio
 import ssl
 
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
-from kajitori.host.component_ports import CONTROLLERS_PORT, SCHEDULER_PORT
-from kajitori.host.processes import is_component, read_state
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.host.component_ports import CONTROLLERS_PORT, SCHEDULER_PORT
+from kajitori.cluster.host.processes import is_component, read_state
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.health import Check
 from kajitori.kit.http_parser import BadMessage, fetch

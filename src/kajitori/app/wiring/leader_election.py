@@ -10,12 +10,13 @@ import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import read_record
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import read_record
 from kajitori.kit.clock import Clock
+from kajitori.kit.errors import CommandError
 from kajitori.kit.exposition import Metrics
 from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
 

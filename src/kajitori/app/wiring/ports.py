@@ -5,10 +5,10 @@ import socket
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kajitori.cli.interface import CommandError
-from kajitori.datadir.record import ClusterRecord
-from kajitori.etcd.member import CLIENT_PORT, METRICS_PORT, PEER_PORT
-from kajitori.host.component_ports import KUBELET_PORT
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.etcd.member import CLIENT_PORT, METRICS_PORT, PEER_PORT
+from kajitori.cluster.host.component_ports import KUBELET_PORT
+from kajitori.kit.errors import CommandError
 from kajitori.kit.system.console import port_owner_command
 from kajitori.kit.system.sockets import bind_like_a_server
 from kajitori.network.family import IPV6, family_of

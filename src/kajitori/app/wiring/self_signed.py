@@ -8,7 +8,7 @@ import sys
 import time
 from functools import cache
 
-from kajitori.cli.interface import CommandError
+from kajitori.kit.errors import CommandError
 from kajitori.kit.interpreter import module_command
 
 

@@ -9,15 +9,16 @@ from pathlib import Path
 
 from kajitori.api.meta import Object
 from kajitori.app.wiring.self_signed import certificate_with_key
-from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.events import DROPPED
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.credentials.access import access_of
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import read_record
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.credentials.access import access_of
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import read_record
 from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
+from kajitori.kit.errors import CommandError
 from kajitori.kit.exposition import Metrics
 from kajitori.kit.files import private_copy
 from kajitori.kit.health import Health

@@ -12,18 +12,18 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.servers import host_and_port
 from kajitori.client.transport import TransportSettings
+from kajitori.cluster.datadir.addresses import outside_addresses
+from kajitori.cluster.datadir.known_servers import CERTIFIED, read_servers
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.configuration.feature_gates import read_features
-from kajitori.datadir.addresses import outside_addresses
-from kajitori.datadir.known_servers import CERTIFIED, read_servers
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.errors import CommandError
 from kajitori.kit.version import VERSION, release_of, with_own_version
 
 _QUICK = TransportSettings(connections=1, timeout_s=5.0)

@@ -10,14 +10,15 @@ from typing import TYPE_CHECKING
 import click
 
 from kajitori.api.times import timestamp
-from kajitori.cli.console import progress
+from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Group
-from kajitori.cli.interface import Application
 from kajitori.cli.options.shared import data_dir_option, output_option
 from kajitori.cli.output import print_json, print_table
+from kajitori.cluster.host.linux_features import require_linux
+from kajitori.kit.console import progress
 
 if TYPE_CHECKING:
-    from kajitori.cli.reports import CertificateStatus
+    from kajitori.cluster.reports import CertificateStatus
 
 _JSON_TERMS = {"expired": "ended", "expires soon": "ends soon", "renewal is failing": "its renewal fails"}
 _JSON_TERMS |= {"self-signed": "itself"}
@@ -40,8 +41,10 @@ def certificates(context: click.Context, data_dir: Path, output: str) -> None:
     """
     if context.invoked_subcommand is not None:
         return
-    application: Application = context.obj
-    found = application.certificates(data_dir)
+    enter_sandbox(data_dir)
+    from kajitori.app.commands.certificates import list_certificates
+
+    found = list_certificates(data_dir)
     healthy = not any(each.fault for each in found)
     if output == "json":
         print_json({"certificates": [_entry(each) for each in found], "healthy": healthy})
@@ -79,13 +82,16 @@ def _row(found: CertificateStatus, data_dir: Path) -> tuple[str, ...]:
     metavar="NODE",
     help="Do not wait for this remote node, which must then join again. Repeatable.",
 )
-@click.pass_obj
-def rotate_ca(application: Application, data_dir: Path, without: tuple[str, ...]) -> None:
+def rotate_ca(data_dir: Path, without: tuple[str, ...]) -> None:
     """Rotate the CAs and the service account signing key.
 
     The cluster keeps running. After an interruption, run the command again to resume.
     """
-    application.rotate_ca(data_dir, without)
+    require_linux("CA rotation")
+    enter_sandbox(data_dir)
+    from kajitori.cluster.certificates.ca_rotation import rotate_ca as run_rotate_ca
+
+    run_rotate_ca(data_dir, without)
     progress("done; replace copies of the kubeconfig with `kajitori kubeconfig` or `kajitori kubeconfig --merge`")
 
 

@@ -4,19 +4,19 @@ from dataclasses import asdict
 
 import click
 
-from kajitori.cli.console import progress
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application
 from kajitori.cli.options.shared import output_option
 from kajitori.cli.output import print_json, print_table
+from kajitori.kit.console import progress
 
 
 @click.command(cls=Command, examples=("kajitori list", "kajitori list -o json"))
 @output_option
-@click.pass_obj
-def list(application: Application, output: str) -> None:
+def list(output: str) -> None:
     """List your clusters on this machine, and their forwarded ports."""
-    found = application.list_clusters()
+    from kajitori.app.commands.cluster_list import list_clusters
+
+    found = list_clusters()
     if output == "json":
         print_json({"clusters": [asdict(each) for each in found]})
         return

@@ -5,14 +5,14 @@ from typing import Any
 
 import click
 
+from kajitori.app.flags.apiserver import APISERVER
+from kajitori.app.flags.controllers import CONTROLLERS
+from kajitori.app.flags.scheduler import SCHEDULER
+from kajitori.app.flags.table import OptionTable, OwnOptions
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application, ComponentOptions
-from kajitori.cli.options.apiserver import APISERVER
-from kajitori.cli.options.cluster import CLUSTER, sections
-from kajitori.cli.options.controllers import CONTROLLERS
-from kajitori.cli.options.scheduler import SCHEDULER
 from kajitori.cli.options.shared import EXISTING_FILE, data_dir_option
-from kajitori.cli.options.table import OptionTable, OwnOptions
+from kajitori.cluster.component_options import ComponentOptions
+from kajitori.cluster.datadir.options import CLUSTER, sections
 
 _OWN = OwnOptions({"Options": [option for option in sections()[CLUSTER] if option.name in ("disable", "log-level")]})
 
@@ -26,11 +26,12 @@ def component_command(
     @data_dir_option
     @click.option("--kubeconfig", type=EXISTING_FILE, help="Kubeconfig of another cluster to connect to.")
     @click.option("--node", default="", metavar="NAME", help="Name of the node to run.")
-    @click.pass_obj
-    def command(application: Application, /, **options: Any) -> None:
+    def command(**options: Any) -> None:
         given: dict[str, Any] = _OWN.take(options) | (table.take(options) if table else {})
         given["disable"] = frozenset(given.get("disable", ()))
-        application.run_component(name, ComponentOptions(**options, **given))
+        from kajitori.app.components.run import run_component
+
+        run_component(name, ComponentOptions(**options, **given))
 
     _OWN.add_to(command)
     if table is not None:

@@ -5,8 +5,8 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
+from kajitori.app.commands.options import WhyOptions
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application, WhyOptions
 from kajitori.cli.options.shared import data_dir_option, lessons_option, user_kubeconfig_options
 
 _EXAMPLES = (
@@ -44,7 +44,8 @@ def dashboard(
     Every request runs as the user of the kubeconfig, which may be that of any cluster. The printed URL signs in one
     browser; after that, a new URL is printed.
     """
-    application: Application = context.obj
     is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
     access = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, "")
-    application.dashboard(access, port, click.echo, browser=not no_browser, read_only=read_only, lessons=lessons)
+    from kajitori.app.commands.dashboard import serve_dashboard
+
+    serve_dashboard(access, port, click.echo, browser=not no_browser, read_only=read_only, lessons=lessons)

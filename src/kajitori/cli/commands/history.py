@@ -7,12 +7,12 @@ import click
 from click.core import ParameterSource
 
 from kajitori.api.kinds.journal import ACTOR_TYPES
-from kajitori.cli.console import confirm
+from kajitori.app.commands.options import HistoryQuery, WhyOptions
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application, HistoryQuery, WhyOptions
 from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options, yes_option
 from kajitori.cli.output import print_json
 from kajitori.history.arguments import kinds_and_name, moment
+from kajitori.kit.console import confirm
 
 _EXAMPLES = (
     "kajitori history deployment/web -n shop    # who changed what, and when",
@@ -68,7 +68,6 @@ def history(
     KINDS, or of all kinds. Otherwise compare KINDS, or all kinds except Leases and Events, with their state at the
     revision --since; without --since, print the current revision. The values of Secrets are redacted.
     """
-    application: Application = context.obj
     given = {name for name in context.params if context.get_parameter_source(name) is ParameterSource.COMMANDLINE}
     options = WhyOptions(data_dir, "data_dir" in given, kubeconfig, context_name, user, namespace)
     try:
@@ -83,42 +82,49 @@ def history(
     if erase:
         if len(kinds) != 1 or given & {"since", "until", *_OF_LISTS}:
             raise click.UsageError("--erase takes one KIND/NAME or KIND, and no options that select changes except -n")
-        _erase(application, options, kinds[0], name, output, yes=yes)
+        _erase(options, kinds[0], name, output, yes=yes)
     elif name or given & {"namespace", *_OF_LISTS} or (since_s, until_s) != (None, None):
         query = HistoryQuery(kinds, name, first, last, limit, status, since_s, until_s, actor or "", all_namespaces)
-        _print_history(application, options, query, output, with_content=content)
+        _print_history(options, query, output, with_content=content)
     elif not since:
         if until or kinds:
             raise click.UsageError("a comparison needs --since REVISION; to list changes, give -n, -A or KIND/NAME")
-        revision = application.revision(options)
+        from kajitori.app.commands.history import current_revision
+
+        revision = current_revision(options)
         if output == "json":
             print_json({"revision": revision})
         else:
             click.echo(revision)
     elif output == "json":
-        changes = application.history(options, since, until, kinds)
+        from kajitori.app.commands.history import history as run_history
+
+        changes = run_history(options, since, until, kinds)
         print_json({"changes": [asdict(change) for change in changes]})
     else:
-        for change in application.history(options, since, until, kinds):
+        from kajitori.app.commands.history import history as run_history
+
+        for change in run_history(options, since, until, kinds):
             click.echo(change.diff, nl=False)
 
 
-def _print_history(
-    application: Application, options: WhyOptions, query: HistoryQuery, output: str, *, with_content: bool
-) -> None:
+def _print_history(options: WhyOptions, query: HistoryQuery, output: str, *, with_content: bool) -> None:
+    from kajitori.app.commands.object_history import history_of
     from kajitori.history.text import render
 
-    found = dict(application.object_history(options, query))
+    found = dict(history_of(options, query))
     if output == "json":
         print_json(found)
     else:
         click.echo(render(found, with_status=query.with_status, with_content=with_content))
 
 
-def _erase(application: Application, options: WhyOptions, kind: str, name: str, output: str, *, yes: bool) -> None:
+def _erase(options: WhyOptions, kind: str, name: str, output: str, *, yes: bool) -> None:
     subject = f"{kind}/{name}" if name else f"all objects of the kind {kind}"
     confirm(f"This erases the history of {subject} on all servers, and cannot be undone.", "Erase it?", yes=yes)
-    erased = dict(application.erase_history(options, kind, name))
+    from kajitori.app.commands.object_history import erase as run_erase
+
+    erased = dict(run_erase(options, kind, name))
     if output == "json":
         print_json(erased)
     else:

@@ -7,9 +7,10 @@ from typing import Any
 import click
 
 from kajitori.cli.help import Group
-from kajitori.cli.interface import Application, DockerfileOptions
 from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option, output_option
 from kajitori.cli.output import print_json, print_table
+from kajitori.cluster.host.linux_features import require_linux
+from kajitori.images.options import DockerfileOptions
 
 
 @click.group(
@@ -44,16 +45,16 @@ def image() -> None:
     show_default=True,
     help="Program that builds a Dockerfile; auto takes the first of the others that works.",
 )
-@click.pass_obj
-def build(
-    application: Application, /, data_dir: Path, source: Path, load: bool, output: Path | None, **more: Any
-) -> None:
+def build(data_dir: Path, source: Path, load: bool, output: Path | None, **more: Any) -> None:
     """Build an image from a Dockerfile or an image.toml.
 
     SOURCE is a directory with a Dockerfile, which BuildKit or buildah builds, or an image.toml file. The path
     of the OCI archive is printed.
     """
-    click.echo(application.image_build(data_dir, source, DockerfileOptions(**more), output, load=load))
+    require_linux("image build")
+    from kajitori.images.build_command import build as run_build
+
+    click.echo(run_build(data_dir, source, DockerfileOptions(**more), output, load=load))
 
 
 @image.command()
@@ -61,22 +62,26 @@ def build(
 @click.argument(
     "archives", nargs=-1, required=True, type=click.Path(path_type=Path, exists=True, dir_okay=False, allow_dash=True)
 )
-@click.pass_obj
-def load(application: Application, data_dir: Path, archives: tuple[Path, ...]) -> None:
+def load(data_dir: Path, archives: tuple[Path, ...]) -> None:
     """Load OCI or Docker archives into this machine's nodes.
 
     `-` reads an archive from standard input. It may be compressed with gzip, bzip2, xz or zstd.
     """
-    application.image_load(data_dir, archives)
+    require_linux("image load")
+    from kajitori.images.load import load_images
+
+    load_images(data_dir, archives)
 
 
 @image.command("list")
 @data_dir_option
 @output_option
-@click.pass_obj
-def list_images(application: Application, data_dir: Path, output: str) -> None:
+def list_images(data_dir: Path, output: str) -> None:
     """List the images on this machine's nodes."""
-    images = application.image_list(data_dir)
+    require_linux("image list")
+    from kajitori.images.management import list_images as run_list_images
+
+    images = run_list_images(data_dir)
     if output == "json":
         print_json({"images": [asdict(each) for each in images]})
     else:
@@ -88,10 +93,12 @@ def list_images(application: Application, data_dir: Path, output: str) -> None:
 @data_dir_option
 @click.argument("names", nargs=-1, required=True)
 @click.option("--force", is_flag=True, help="Remove an image even if pods use it.")
-@click.pass_obj
-def remove(application: Application, data_dir: Path, names: tuple[str, ...], force: bool) -> None:
+def remove(data_dir: Path, names: tuple[str, ...], force: bool) -> None:
     """Remove images from this machine's nodes."""
-    application.image_remove(data_dir, names, force=force)
+    require_linux("image remove")
+    from kajitori.images.management import remove_images
+
+    remove_images(data_dir, names, force=force)
 
 
 @image.command()
@@ -104,7 +111,9 @@ def remove(application: Application, data_dir: Path, names: tuple[str, ...], for
     default="-",
     help="Archive to write. [default: standard output]",
 )
-@click.pass_obj
-def save(application: Application, data_dir: Path, names: tuple[str, ...], output: Path) -> None:
+def save(data_dir: Path, names: tuple[str, ...], output: Path) -> None:
     """Write images to an archive for `image load` or `docker load`."""
-    application.image_save(data_dir, names, output)
+    require_linux("image save")
+    from kajitori.images.management import save_images
+
+    save_images(data_dir, names, output)

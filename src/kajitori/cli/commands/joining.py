@@ -10,13 +10,14 @@ from typing import Any
 import click
 
 from kajitori.api.values.go_durations import duration_ns
-from kajitori.cli.console import is_interactive, progress, warn
+from kajitori.app.commands.options import JoinOptions
+from kajitori.app.flags.table import OwnOptions
 from kajitori.cli.help import Command, Group
-from kajitori.cli.interface import Application, JoinOptions
-from kajitori.cli.options.cluster import Scope, in_scope, sections
 from kajitori.cli.options.shared import data_dir_option, detach_option, only_data_dir_option, output_option, wait_option
-from kajitori.cli.options.table import OwnOptions
 from kajitori.cli.output import print_json, print_table
+from kajitori.cluster.datadir.options import Scope, in_scope, sections
+from kajitori.cluster.host.linux_features import require_linux
+from kajitori.kit.console import is_interactive, progress, warn
 
 _TOKEN = re.compile(r"[a-z0-9]{6}\.[a-z0-9]{16}")
 _HASH = re.compile(r"sha256:[0-9a-f]{64}")
@@ -78,12 +79,13 @@ def token(context: click.Context, data_dir: Path, ttl: float | None, control_pla
 )
 @click.option("--control-plane", is_flag=True, help="Let the machine join as a server. The token expires in 2 hours.")
 @output_option
-@click.pass_obj
-def create(application: Application, data_dir: Path, ttl: float | None, control_plane: bool, output: str) -> None:
+def create(data_dir: Path, ttl: float | None, control_plane: bool, output: str) -> None:
     """Create a token and print the join command for another machine."""
     if control_plane and ttl is not None:
         warn("--ttl is ignored with --control-plane: the token expires in 2 hours")
-    created = application.token_create(data_dir, 24 * 3600.0 if ttl is None else ttl, control_plane=control_plane)
+    from kajitori.app.commands.joining.tokens import create_token
+
+    created = create_token(data_dir, 24 * 3600.0 if ttl is None else ttl, control_plane=control_plane)
     if output == "json":
         print_json(asdict(created))
     else:
@@ -93,10 +95,11 @@ def create(application: Application, data_dir: Path, ttl: float | None, control_
 @token.command("list")
 @data_dir_option
 @output_option
-@click.pass_obj
-def list_tokens(application: Application, data_dir: Path, output: str) -> None:
+def list_tokens(data_dir: Path, output: str) -> None:
     """List tokens with their expiry."""
-    tokens = application.token_list(data_dir)
+    from kajitori.app.commands.joining.tokens import list_tokens as run_list_tokens
+
+    tokens = run_list_tokens(data_dir)
     if output == "json":
         print_json({"tokens": [asdict(each) for each in tokens]})
         return
@@ -115,10 +118,11 @@ def list_tokens(application: Application, data_dir: Path, output: str) -> None:
 @token.command()
 @data_dir_option
 @click.argument("token")
-@click.pass_obj
-def delete(application: Application, data_dir: Path, token: str) -> None:
+def delete(data_dir: Path, token: str) -> None:
     """Delete a token. Machines that joined with it stay in the cluster."""
-    application.token_delete(data_dir, token)
+    from kajitori.app.commands.joining.tokens import delete_token
+
+    delete_token(data_dir, token)
 
 
 @click.command(
@@ -133,8 +137,7 @@ def delete(application: Application, data_dir: Path, token: str) -> None:
 @click.option("--name", default="", help="Node name. [default: this machine's host name]")
 @detach_option
 @wait_option
-@click.pass_obj
-def join(application: Application, /, **options: Any) -> None:
+def join(**options: Any) -> None:
     """Join this machine to a cluster, as a worker or a server.
 
     Run the join command that `kajitori token create` prints on a server. Without arguments, start a machine that has
@@ -145,7 +148,10 @@ def join(application: Application, /, **options: Any) -> None:
     if options["control_plane"] != bool(options["key"]):
         raise click.UsageError("use the whole join command from `kajitori token create --control-plane`, with --key")
     given = _OF_WORKERS.take(options)
-    application.join(JoinOptions(given=given, **options))
+    require_linux("join")
+    from kajitori.app.commands.joining.join import join as run_join
+
+    run_join(JoinOptions(given=given, **options))
 
 
 _OF_WORKERS.add_to(join)

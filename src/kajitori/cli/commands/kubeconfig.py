@@ -6,11 +6,10 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from kajitori.cli.console import progress
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application
-from kajitori.cli.options.clusters import is_cluster_name, named_data_dir
 from kajitori.cli.options.shared import only_data_dir_option
+from kajitori.cluster.datadir.locations import is_cluster_name, named_data_dir
+from kajitori.kit.console import progress
 
 
 @click.command(
@@ -31,8 +30,7 @@ from kajitori.cli.options.shared import only_data_dir_option
     metavar="URL",
     help="API server address. [default: this machine's IP; 127.0.0.1 with --merge]",
 )
-@click.pass_obj
-def kubeconfig(application: Application, data_dir: Path, merge: bool, name: str | None, server: str) -> None:
+def kubeconfig(data_dir: Path, merge: bool, name: str | None, server: str) -> None:
     """Print the administrator's kubeconfig, or merge it into yours.
 
     --merge changes no other entry, and sets the current context only if there is none. Under sudo it writes to the
@@ -44,9 +42,13 @@ def kubeconfig(application: Application, data_dir: Path, merge: bool, name: str 
     elif name is not None and not (merge and name.strip()):
         raise click.UsageError("--name needs --merge and must not be empty, unless it is a cluster in `kajitori list`")
     if not merge:
-        click.echo(application.kubeconfig(data_dir, server), nl=False)
+        from kajitori.app.commands.kubeconfig import kubeconfig_text
+
+        click.echo(kubeconfig_text(data_dir, server), nl=False)
         return
-    merged = application.kubeconfig_merge(data_dir, name or "", server)
+    from kajitori.app.commands.kubeconfig_merge import merge_kubeconfig
+
+    merged = merge_kubeconfig(data_dir, name or "", server)
     progress(f"merged the context {merged.name} into {merged.file}")
     command = "get nodes" if merged.is_current else f"config use-context {shlex.quote(merged.name)}"
     progress(f"Next, run:\n  kubectl {command}")

@@ -6,15 +6,15 @@ from typing import Any
 import click
 
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application
-from kajitori.cli.options.clusters import default_data_dir
 from kajitori.cli.options.shared import data_dir_option
+from kajitori.cluster.datadir.locations import default_data_dir
 
 
 def _complete(context: click.Context, _parameter: click.Parameter | None, typed: str) -> list[str]:
-    application: Application = context.obj
     data_dir = context.params.get("data_dir") or default_data_dir()
-    return application.kubectl_completions(data_dir, (*(context.params.get("arguments") or ()), typed))
+    from kajitori.cluster.host.kubectl import kubectl_completions
+
+    return kubectl_completions(data_dir, (*(context.params.get("arguments") or ()), typed))
 
 
 class _Verbatim(Command):
@@ -36,10 +36,11 @@ class _Verbatim(Command):
 @click.command(cls=_Verbatim, examples=("kajitori kubectl get pods --all-namespaces",))
 @data_dir_option
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED, shell_complete=_complete)
-@click.pass_obj
-def kubectl(application: Application, data_dir: Path, arguments: tuple[str, ...]) -> None:
+def kubectl(data_dir: Path, arguments: tuple[str, ...]) -> None:
     """Run the bundled kubectl against the cluster.
 
     --data-dir and --name must come before kubectl's arguments.
     """
-    application.kubectl(data_dir, arguments)
+    from kajitori.cluster.host.kubectl import replace_with_kubectl
+
+    replace_with_kubectl(data_dir, arguments)

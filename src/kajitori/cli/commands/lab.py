@@ -6,9 +6,10 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
+from kajitori.app.commands.options import LabOptions, WhyOptions
 from kajitori.cli.help import Group
-from kajitori.cli.interface import Application, CommandError, LabOptions, WhyOptions
 from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option
+from kajitori.kit.errors import CommandError
 
 
 @click.group(
@@ -49,11 +50,12 @@ def run(context: click.Context, /, **options: Any) -> None:
     EXPERIMENT is a YAML file with nodes, a workload, policies and seeds. No cluster is needed. The exit code is 1 if a
     run failed, and 130 after Ctrl-C; finished runs are kept in both cases.
     """
-    application: Application = context.obj
     given = LabOptions(**options)
     if given.pdf and not given.out:
         raise click.UsageError("--pdf needs a directory for the figures: add --out DIR")
-    outcome = application.lab_run(given)
+    from kajitori.app.commands.lab import run_experiment
+
+    outcome = run_experiment(given)
     if outcome.finished:
         click.echo(outcome.table)
         if given.out:
@@ -81,7 +83,8 @@ def snapshot(context: click.Context, data_dir: Path, out: Path, kubeconfig: Path
 
     Only the fields that affect scheduling are saved: no Secrets, environment variables or commands.
     """
-    application: Application = context.obj
     is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
-    counts = application.lab_snapshot(WhyOptions(data_dir, is_explicit, kubeconfig, context_name, "", ""), out)
+    from kajitori.app.commands.lab import save_snapshot
+
+    counts = save_snapshot(WhyOptions(data_dir, is_explicit, kubeconfig, context_name, "", ""), out)
     click.echo(f"Saved {counts['Node']} nodes and {counts['Pod']} pods. In an experiment, write `snapshot: {out}`.")

@@ -5,13 +5,13 @@ from typing import Any
 
 import click
 
-from kajitori.cli.console import progress
+from kajitori.app.commands.entering import enter_sandbox, releasing_name
+from kajitori.app.commands.options import UpOptions
+from kajitori.app.flags.apiserver import APISERVER
+from kajitori.app.flags.controllers import CONTROLLERS_OF_CLUSTER
+from kajitori.app.flags.proxy import PROXY
+from kajitori.app.flags.table import OptionTable, OwnOptions
 from kajitori.cli.help import Command, help_all_option
-from kajitori.cli.interface import Application, UpOptions
-from kajitori.cli.options.apiserver import APISERVER
-from kajitori.cli.options.cluster import CLUSTER, sections
-from kajitori.cli.options.controllers import CONTROLLERS_OF_CLUSTER
-from kajitori.cli.options.proxy import PROXY
 from kajitori.cli.options.shared import (
     EXISTING_FILE,
     cluster_name,
@@ -21,7 +21,9 @@ from kajitori.cli.options.shared import (
     wait_option,
     yes_option,
 )
-from kajitori.cli.options.table import OptionTable, OwnOptions
+from kajitori.cluster.datadir.options import CLUSTER, sections
+from kajitori.kit.console import progress
+from kajitori.kit.system.support import HAS_CONTAINERS
 
 _STORED: tuple[OwnOptions | OptionTable, ...] = (OwnOptions(sections()), APISERVER, CONTROLLERS_OF_CLUSTER, PROXY)
 _OF_RESTART = OwnOptions({"Options": [option for option in sections()[CLUSTER] if option.name == "log-level"]})
@@ -61,8 +63,7 @@ def _load_config(context: click.Context, _parameter: click.Parameter, file: Path
     "cluster-info/OIDC discovery. [default: on if new]",
 )
 @help_all_option
-@click.pass_obj
-def up(application: Application, /, **options: Any) -> None:
+def up(**options: Any) -> None:
     """Create or start a cluster on this machine.
 
     Options are stored: an existing cluster keeps those that you omit.
@@ -70,7 +71,15 @@ def up(application: Application, /, **options: Any) -> None:
     given = {name: value for table in _STORED for name, value in table.take(options).items()}
     if options["source"] is not None and given.setdefault("nodes", 0):
         raise click.UsageError("--from: a copy cannot have real nodes; omit --nodes, or use --simulated-nodes")
-    application.up(UpOptions(given=given, name=cluster_name(), **options))
+    chosen = UpOptions(given=given, name=cluster_name(), **options)
+    if HAS_CONTAINERS:
+        from kajitori.app.commands.sandboxed import enter_for_up
+
+        enter_for_up(chosen)
+    from kajitori.app.commands.up import up as run_up
+
+    with releasing_name(chosen.data_dir):
+        run_up(chosen, in_place=True)
 
 
 for _table in _STORED:
@@ -83,13 +92,16 @@ for _table in _STORED:
 @click.option("--force", is_flag=True, help="Purge a server even if the other servers lose quorum.")
 @click.option("--keep-volumes", is_flag=True, help="With --purge, keep the data of PersistentVolumes.")
 @yes_option
-@click.pass_obj
-def down(application: Application, data_dir: Path, purge: bool, force: bool, keep_volumes: bool, yes: bool) -> None:
+def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, yes: bool) -> None:
     """Stop the cluster on this machine, or delete it with --purge.
 
     --purge lists the PersistentVolumes that it deletes, and asks for confirmation on a terminal.
     """
-    stopped = application.down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
+    enter_sandbox(data_dir, start=True, stops=True)
+    from kajitori.app.commands.down import down as run_down
+
+    with releasing_name(data_dir):
+        stopped = run_down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
     progress(f"{'removed' if purge else 'stopped'} {data_dir} in {stopped.seconds:.1f} s")
     if stopped.kept_volumes:
         progress(f"kept the data of PersistentVolumes in {stopped.kept_volumes}")
@@ -99,13 +111,15 @@ def down(application: Application, data_dir: Path, purge: bool, force: bool, kee
 
 @click.command(cls=Command, examples=("kajitori restart --log-level debug",))
 @data_dir_option
-@click.pass_obj
-def restart(application: Application, /, data_dir: Path, **options: Any) -> None:
+def restart(data_dir: Path, **options: Any) -> None:
     """Restart Kajitori's processes without stopping containers.
 
     Use it after installing a new version. Containers, Services and the Ingress keep running.
     """
-    application.restart(data_dir, _OF_RESTART.take(options))
+    enter_sandbox(data_dir)
+    from kajitori.app.commands.restart import restart as run_restart
+
+    run_restart(data_dir, _OF_RESTART.take(options))
 
 
 _OF_RESTART.add_to(restart)

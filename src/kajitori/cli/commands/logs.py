@@ -5,16 +5,19 @@ from pathlib import Path
 
 import click
 
-from kajitori.cli.console import progress
+from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application, CommandError
-from kajitori.cli.options.clusters import default_data_dir
 from kajitori.cli.options.shared import NEW_FILE, data_dir_option
+from kajitori.cluster.datadir.locations import default_data_dir
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 
 
 def _complete(context: click.Context, _parameter: click.Parameter, typed: str) -> list[str]:
     try:
-        names = context.obj.log_names(context.params.get("data_dir") or default_data_dir())
+        from kajitori.app.commands.logs import log_names
+
+        names = log_names(context.params.get("data_dir") or default_data_dir())
     except (CommandError, OSError):
         return []
     return [name for name in names if name.startswith(typed)]
@@ -37,10 +40,7 @@ def _complete(context: click.Context, _parameter: click.Parameter, typed: str) -
     type=NEW_FILE,
     help="Write logs, status and settings to a .tar.gz file for a bug report, without keys, tokens or Secret data.",
 )
-@click.pass_obj
-def logs(
-    application: Application, data_dir: Path, component: str, follow: bool, tail: int | None, bundle: Path | None
-) -> None:
+def logs(data_dir: Path, component: str, follow: bool, tail: int | None, bundle: Path | None) -> None:
     """Print component logs, or collect them for a bug report.
 
     COMPONENT is supervisor, a component that `kajitori status` lists, audit, NODE/containerd or NODE/envoy. Without it,
@@ -49,10 +49,15 @@ def logs(
     if bundle is not None:
         if component or follow or tail is not None:
             raise click.UsageError("--bundle collects all logs: omit COMPONENT, --follow and --tail")
-        application.log_bundle(data_dir, bundle)
+        enter_sandbox(data_dir, writes=bundle)
+        from kajitori.app.commands.log_bundle import write_bundle
+
+        write_bundle(data_dir, bundle)
         progress(f"wrote {bundle}; it contains host names, IP addresses and object names: review it before sharing")
         return
-    for line in application.logs(data_dir, component, tail=tail, follow=follow):
+    from kajitori.app.commands.logs import logs as run_logs
+
+    for line in run_logs(data_dir, component, tail=tail, follow=follow):
         sys.stdout.write(line)
         if follow:
             sys.stdout.flush()

@@ -7,11 +7,12 @@ from typing import Any
 
 import click
 
+from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.commands.components import component_command
 from kajitori.cli.help import Group
-from kajitori.cli.interface import Application
 from kajitori.cli.options.shared import data_dir_option, output_option
 from kajitori.cli.output import print_json, print_table
+from kajitori.cluster.host.linux_features import require_linux
 
 _run = component_command("node", "Run only a node's kubelet and networking, as the supervisor does.")
 
@@ -42,10 +43,11 @@ for _option in map(copy.copy, _run.params):
 @node.command("list")
 @data_dir_option
 @output_option
-@click.pass_obj
-def list_nodes(application: Application, data_dir: Path, output: str) -> None:
+def list_nodes(data_dir: Path, output: str) -> None:
     """List the cluster's nodes: local, remote and simulated."""
-    nodes = application.node_list(data_dir)
+    from kajitori.app.commands.node_list import list_nodes as run_list_nodes
+
+    nodes = run_list_nodes(data_dir)
     if output == "json":
         print_json({"nodes": [asdict(each) for each in nodes]})
         return
@@ -58,20 +60,26 @@ def list_nodes(application: Application, data_dir: Path, output: str) -> None:
 
 @node.command()
 @data_dir_option
-@click.pass_obj
-def add(application: Application, data_dir: Path) -> None:
+def add(data_dir: Path) -> None:
     """Add a node on this machine to the running cluster."""
-    application.node_add(data_dir)
+    require_linux("a real node")
+    enter_sandbox(data_dir)
+    from kajitori.app.commands.nodes import add_node
+
+    add_node(data_dir)
 
 
 @node.command()
 @data_dir_option
 @click.argument("name")
 @click.option("--force", is_flag=True, help="Skip draining: delete the pods at once, ignoring PodDisruptionBudgets.")
-@click.pass_obj
-def remove(application: Application, data_dir: Path, name: str, force: bool) -> None:
+def remove(data_dir: Path, name: str, force: bool) -> None:
     """Drain a node and remove it from the running cluster."""
-    application.node_remove(data_dir, name, force=force)
+    require_linux("node remove")
+    enter_sandbox(data_dir)
+    from kajitori.app.commands.nodes import remove_node
+
+    remove_node(data_dir, name, force=force)
 
 
 node.add_command(_run, "run")

@@ -5,7 +5,6 @@ from pathlib import Path
 import click
 
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application
 from kajitori.cli.options.shared import lessons_option
 
 PORT = 8436
@@ -27,19 +26,20 @@ _EXAMPLES = (
 @click.option("--port", type=click.IntRange(0, 65535), metavar="PORT", help=f"Port on 127.0.0.1. [default: {PORT}]")
 @click.option("--no-browser", is_flag=True, help="Only print the URL.")
 @lessons_option
-@click.pass_obj
-def playground(
-    application: Application, *, directory: Path | None, port: int | None, no_browser: bool, lessons: tuple[Path, ...]
-) -> None:
+def playground(*, directory: Path | None, port: int | None, no_browser: bool, lessons: tuple[Path, ...]) -> None:
     """Run a cluster and its lessons in a browser tab.
 
     The API server, the controllers, the scheduler and three simulated nodes run inside the tab, so a learner needs only
     the link. Building the site needs Node.js; the first build also downloads Pyodide with npm and two wheels with pip.
     """
     if directory is None:
-        application.playground(PORT if port is None else port, click.echo, browser=not no_browser, lessons=lessons)
+        from kajitori.app.playground.serving import serve
+
+        serve(PORT if port is None else port, click.echo, browser=not no_browser, lessons=lessons)
     elif port is not None or no_browser:
         raise click.UsageError("--export serves nothing, so it takes neither --port nor --no-browser")
     else:
-        size_bytes = application.export_playground(directory, lessons)
+        from kajitori.app.playground.export import export
+
+        size_bytes = export(directory, lessons)
         click.echo(f"Wrote the playground to {directory} ({size_bytes / 1e6:.1f} MB). Publish it with any file server.")

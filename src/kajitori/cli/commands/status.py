@@ -10,25 +10,28 @@ from typing import TYPE_CHECKING
 
 import click
 
+from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application
 from kajitori.cli.options.shared import data_dir_option, output_option
 from kajitori.cli.output import print_json
+from kajitori.cluster.host.linux_features import require_linux
 
 if TYPE_CHECKING:
-    from kajitori.cli.reports import ClusterStatus, ComponentStatus, Finding
+    from kajitori.cluster.reports import ClusterStatus, ComponentStatus, Finding
 
 
 @click.command(cls=Command, examples=("kajitori status -o json",))
 @data_dir_option
 @output_option
-@click.pass_obj
-def status(application: Application, data_dir: Path, output: str) -> None:
+def status(data_dir: Path, output: str) -> None:
     """Show the health of the cluster's components and nodes.
 
     The exit code is 1 unless everything is healthy.
     """
-    found = application.status(data_dir)
+    enter_sandbox(data_dir)
+    from kajitori.app.commands.status import cluster_status
+
+    found = cluster_status(data_dir)
     if output == "json":
         print_json(asdict(found) | {"healthy": found.healthy})
     else:
@@ -69,13 +72,15 @@ def _process(component: ComponentStatus) -> str:
 @click.command(cls=Command, examples=("kajitori doctor",))
 @data_dir_option
 @output_option
-@click.pass_obj
-def doctor(application: Application, data_dir: Path, output: str) -> None:
+def doctor(data_dir: Path, output: str) -> None:
     """Check whether this host can run nodes, and suggest fixes.
 
     The exit code is 1 if a failed check prevents nodes from running.
     """
-    findings = application.doctor(data_dir)
+    require_linux("a real node")
+    from kajitori.app.commands.doctor import findings as run_findings
+
+    findings = run_findings(data_dir)
     fatal = sum(finding.fatal for finding in findings)
     if output == "json":
         print_json({"checks": [asdict(finding) for finding in findings], "healthy": not fatal})

@@ -4,10 +4,11 @@ from pathlib import Path
 
 import click
 
-from kajitori.cli.console import progress
+from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Group
-from kajitori.cli.interface import Application
 from kajitori.cli.options.shared import data_dir_option, yes_option
+from kajitori.cluster.host.linux_features import require_linux
+from kajitori.kit.console import progress
 
 _START = "start it with `kajitori up --detach --wait`"
 
@@ -30,22 +31,24 @@ def store() -> None:
 @store.command()
 @data_dir_option
 @click.argument("address", default="")
-@click.pass_obj
-def rejoin(application: Application, data_dir: Path, address: str) -> None:
+def rejoin(data_dir: Path, address: str) -> None:
     """Discard this server's etcd data and resync it from the other servers.
 
     Use it after `restore` or `store force-new-cluster` on another server, for an empty, corrupt or outdated disk, and
     for a removed server. ADDRESS names a running server, if the known addresses have changed. Volumes are kept.
     """
-    application.store_rejoin(data_dir, address)
+    require_linux("the embedded etcd")
+    enter_sandbox(data_dir, start=True)
+    from kajitori.app.commands.store_repair import rejoin as run_rejoin
+
+    run_rejoin(data_dir, address)
     progress(f"this server will resync its data from the other servers: {_START}")
 
 
 @store.command("force-new-cluster")
 @data_dir_option
 @yes_option
-@click.pass_obj
-def force_new_cluster(application: Application, data_dir: Path, yes: bool) -> None:
+def force_new_cluster(data_dir: Path, yes: bool) -> None:
     """Make this server the only etcd member, after quorum is permanently lost.
 
     The cluster continues with this server's data, so writes that it had not received are lost. The other servers must
@@ -53,7 +56,11 @@ def force_new_cluster(application: Application, data_dir: Path, yes: bool) -> No
     """
     if not yes:
         click.confirm("Are the other servers down, and do you want to continue without them?", abort=True, err=True)
-    revision = application.store_force_new_cluster(data_dir)
+    require_linux("the embedded etcd")
+    enter_sandbox(data_dir, start=True)
+    from kajitori.app.commands.store_repair import force_new_cluster as run_force_new_cluster
+
+    revision = run_force_new_cluster(data_dir)
     progress(f"this server is now the only etcd member, at revision {revision}: {_START}")
 
 

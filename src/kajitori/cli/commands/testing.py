@@ -1,15 +1,16 @@
 """`kajitori test` and `envtest`, which provide clusters for tests."""
 
+import gc
 import sys
 from pathlib import Path
 
 import click
 
+from kajitori.app.flags.features import FEATURE_GATES_HELP, feature_flags
+from kajitori.app.flags.number_or_file import NumberOrFile
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application
-from kajitori.cli.options.features import FEATURE_GATES_HELP, feature_flags
-from kajitori.cli.options.number_or_file import NumberOrFile
 from kajitori.cli.options.shared import from_option
+from kajitori.cluster.host.linux_features import require_linux
 from kajitori.upstream.release import RELEASE, RELEASES
 
 _version_option = click.option(
@@ -57,9 +58,7 @@ _gates_option = click.option("--feature-gates", multiple=True, metavar="NAME=BOO
     help="With --containers, load an archive, or build an image.toml or a Dockerfile. Repeatable.",
 )
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
-@click.pass_obj
 def test(
-    application: Application,
     nodes: int | Path | None,
     source: str | None,
     kubernetes_version: str | None,
@@ -85,17 +84,24 @@ def test(
         nodes = 1 if source is None else 0
     apiserver_arg = (*feature_flags(kubernetes_version, feature_gates), *apiserver_arg)
     if containers:
-        sys.exit(application.test_with_containers(command, nodes, apiserver_arg, image))
-    sys.exit(application.test(command, nodes, apiserver_arg, source, etcd or 0))
+        require_linux("--containers")
+        from kajitori.app.test_cluster.containers import run_with_containers
+
+        sys.exit(run_with_containers(command, nodes, apiserver_arg, image))
+    gc.disable()  # startup creates no garbage; the collector is enabled when the cluster is ready
+    from kajitori.app.test_cluster.command import run_with_cluster
+
+    sys.exit(run_with_cluster(command, nodes, apiserver_arg, source, etcd or 0))
 
 
 @click.command(cls=Command, examples=("KUBEBUILDER_ASSETS=$(kajitori envtest) go test ./...",))
 @_version_option
 @_gates_option
-@click.pass_obj
-def envtest(application: Application, kubernetes_version: str | None, feature_gates: tuple[str, ...]) -> None:
+def envtest(kubernetes_version: str | None, feature_gates: tuple[str, ...]) -> None:
     """Print a KUBEBUILDER_ASSETS directory for envtest.
 
     The directory has replacements for the programs that controller-runtime's envtest starts.
     """
-    click.echo(application.envtest(feature_flags(kubernetes_version, feature_gates)))
+    from kajitori.app.test_cluster.envtest import write_programs
+
+    click.echo(write_programs(feature_flags(kubernetes_version, feature_gates)))

@@ -6,8 +6,8 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
+from kajitori.app.commands.options import WhyOptions
 from kajitori.cli.help import Command
-from kajitori.cli.interface import Application, WhyOptions
 from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options
 from kajitori.cli.output import print_json
 
@@ -79,7 +79,6 @@ def why(
     from kajitori.why.arguments import BadArguments, checked_request, connection, kind_and_name
     from kajitori.why.text import render, render_scan
 
-    application: Application = context.obj
     is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
     options = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace, may_exec=not no_exec)
     try:
@@ -99,22 +98,34 @@ def why(
         raise click.UsageError(str(error)) from None
     if route or is_url:
         if route:
-            chain = application.why_connection(options, *route, protocol or "TCP")
+            from kajitori.app.commands.why import why_connection
+
+            chain = why_connection(options, *route, protocol or "TCP")
         else:
-            chain = application.why_url(options, words[0])
+            from kajitori.app.commands.why import why_url
+
+            chain = why_url(options, words[0])
         text, document = chain.text(), chain.document()
     elif files:
-        found = application.why_manifests(options, files)
+        from kajitori.app.commands.why import why_manifests
+
+        found = why_manifests(options, files)
         text = "\n\n".join(map(render, found))
         document = {"ok": all(each.ok for each in found), "items": [each.document() for each in found]}
     elif words:
         if request:
-            one = application.why_denied(options, request, all_namespaces=all_namespaces)
+            from kajitori.app.commands.why import why_denied
+
+            one = why_denied(options, request, all_namespaces=all_namespaces)
         else:
-            one = application.why(options, *subject)
+            from kajitori.app.commands.why import why as run_why
+
+            one = run_why(options, *subject)
         text, document = render(one), one.document()
     else:
-        scan = application.why_scan(options, all_namespaces=all_namespaces)
+        from kajitori.app.commands.why import why_scan
+
+        scan = why_scan(options, all_namespaces=all_namespaces)
         text, document, exit_code = render_scan(scan), scan.document(), True
     if output == "text":
         click.echo(text)

@@ -7,9 +7,9 @@ from typing import Any
 import click
 
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.number_or_file import NumberOrFile
-from kajitori.cli.options.table import FileName
+from kajitori.app.flags.number_or_file import NumberOrFile
+from kajitori.app.flags.table import FileName
+from kajitori.kit.errors import CommandError
 
 
 def read_config(file: Path, context: click.Context) -> dict[str, Any]:

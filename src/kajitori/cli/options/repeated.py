@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from kajitori.cli.console import warn
+from kajitori.kit.console import warn
 
 
 def warn_of_repeated_options(root: click.Command, args: list[str], context: click.Context) -> None:

@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 
 import click
 
-from kajitori.cli.options.clusters import default_data_dir, named_data_dir, reject_two_defaults
+from kajitori.cluster.datadir.locations import default_data_dir, named_data_dir, reject_two_defaults
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 EXISTING_FILE = click.Path(path_type=Path, exists=True, dir_okay=False)

@@ -4,8 +4,6 @@ import json
 import tempfile
 from pathlib import Path
 
-from kajitori.cli.console import warn
-from kajitori.cli.interface import CommandError
 from kajitori.images.buildah.program import Buildah
 from kajitori.images.buildah.registries import pull
 from kajitori.images.dockerfile.errors import Rejected
@@ -14,6 +12,8 @@ from kajitori.images.local_images import LocalImages
 from kajitori.images.oci import CONFIG_TYPE, canonical_name, descriptor_of
 from kajitori.images.oci_layout import ImageLayout
 from kajitori.images.platforms import Platform
+from kajitori.kit.console import warn
+from kajitori.kit.errors import CommandError
 
 
 def find_image(buildah: Buildah, local: LocalImages, written: str, platform: Platform) -> Image:

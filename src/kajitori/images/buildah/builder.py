@@ -6,7 +6,6 @@ from copy import deepcopy
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.cli.console import warn
 from kajitori.images.build_request import BuildRequest
 from kajitori.images.buildah.bases import find_image
 from kajitori.images.buildah.copies import add_copy
@@ -23,6 +22,7 @@ from kajitori.images.dockerfile.plan import Inputs, plan
 from kajitori.images.dockerfile.steps import Copy, Image, Run, Stage, Step
 from kajitori.images.local_images import LocalImages
 from kajitori.images.platforms import Platform
+from kajitori.kit.console import warn
 
 _PROXY_ARGUMENTS = ("http_proxy", "https_proxy", "ftp_proxy", "no_proxy", "all_proxy")
 """RUN gets these without an ARG."""

@@ -14,12 +14,12 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
 from kajitori.images.cache import KEPT_BYTES_MAX
 from kajitori.images.dockerfile.features import dotted
 from kajitori.images.dockerfile.steps import Image
+from kajitori.kit.console import progress
 from kajitori.kit.distribution import install_command
+from kajitori.kit.errors import CommandError
 
 VERSION_MIN = (1, 27)
 """The first version with `--build-context`."""

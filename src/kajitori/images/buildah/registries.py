@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
 from kajitori.images.buildah.program import Buildah
 from kajitori.images.platforms import Platform
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.containerd_config import OWN_RUNTIME
 from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, Table, read_host_containerd
 

@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
 
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError
 from kajitori.images.buildah.program import Buildah
 from kajitori.images.dockerfile.errors import Rejected
 from kajitori.images.dockerfile.syntax import Instruction
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 
 FILES = "kajitori-files"
 """The name of the copied files for `COPY --from`, which keeps setuid bits, unlike a COPY from buildah's context."""

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from kajitori.cli.interface import CommandError
+from kajitori.kit.errors import CommandError
 
 
 class Rejected(Exception):

@@ -7,7 +7,6 @@ from dataclasses import dataclass, replace
 
 from kajitori.api.meta import Object
 from kajitori.api.values.images import parse_image
-from kajitori.cli.interface import CommandError
 from kajitori.images.dockerfile.copy_step import copy_step
 from kajitori.images.dockerfile.errors import Rejected, at_line
 from kajitori.images.dockerfile.features import FEATURES, Handling, Version, require, require_known
@@ -18,6 +17,7 @@ from kajitori.images.dockerfile.scope import Scope
 from kajitori.images.dockerfile.steps import Image, MakeDirectory, Stage
 from kajitori.images.dockerfile.syntax import Instruction, parse
 from kajitori.images.platforms import Platform
+from kajitori.kit.errors import CommandError
 
 STAGES_MAX = 100
 """The longest chain of stages that depend on each other."""

@@ -16,8 +16,8 @@ import pytest
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.apiserver.authn import pki
 from kajitori.app.commands.joining.cluster_contact import key_hashes, trusted_ca
-from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.errors import CommandError
 
 NOW_S = float(int(time.time()))
 """TLS compares the times in certificates with the machine's own."""

@@ -8,10 +8,10 @@ from cryptography import x509
 
 from kajitori.apiserver.authn.rotation import STORE_CA, Rotation
 from kajitori.app.commands.joining.keys_transfer import collect, install, seal, unseal
-from kajitori.cli.interface import CommandError
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.kit.errors import CommandError
 
 RECORD = ClusterRecord(nodes=0, port=7443, store="etcd", apiserver=("--audit-log-path=",), disable=("dns",))
 NOW_S = 1_800_000_000.0

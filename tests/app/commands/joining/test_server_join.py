@@ -7,9 +7,10 @@ import pytest
 
 from kajitori.app.commands.joining import server_join
 from kajitori.app.commands.joining.keys_transfer import ServerKeys
-from kajitori.cli.interface import CommandError, JoinOptions
-from kajitori.credentials.prepare import prepare
-from kajitori.datadir.record import ClusterRecord, require_record
+from kajitori.app.commands.options import JoinOptions
+from kajitori.cluster.credentials.prepare import prepare
+from kajitori.cluster.datadir.record import ClusterRecord, require_record
+from kajitori.kit.errors import CommandError
 
 TOKEN = "abcdef.0123456789abcdef"
 

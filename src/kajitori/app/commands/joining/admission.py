@@ -18,17 +18,18 @@ from kajitori.app.commands.joining.cluster_contact import (
     read_facts,
     trusted_ca,
 )
+from kajitori.app.commands.options import JoinOptions
 from kajitori.app.commands.preflight import check_start
 from kajitori.app.settings.features import checked_version
 from kajitori.app.wiring.version_skew import reject_older_server, version_of
-from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
-from kajitori.datadir.addresses import own_address, second_address
-from kajitori.datadir.cluster_network import cluster_network
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.addresses import own_address, second_address
+from kajitori.cluster.datadir.cluster_network import cluster_network
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.clock import Clock
+from kajitori.kit.errors import CommandError
 
 T = TypeVar("T")
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")

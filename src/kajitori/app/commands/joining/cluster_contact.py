@@ -16,16 +16,16 @@ from kajitori.api.errors import Forbidden, NotFound, StatusError, Unauthorized
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.yaml_documents import load_yaml
-from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import TransportSettings
-from kajitori.datadir.addresses import address_of
-from kajitori.datadir.network_options import checked_domain
-from kajitori.datadir.record import FIRST_RELEASE
-from kajitori.host.clock_skew import server_time_s
+from kajitori.cluster.datadir.addresses import address_of
+from kajitori.cluster.datadir.network_options import checked_domain
+from kajitori.cluster.datadir.record import FIRST_RELEASE
+from kajitori.cluster.host.clock_skew import server_time_s
 from kajitori.kit.clock import Clock
+from kajitori.kit.errors import CommandError
 from kajitori.network.family import IPFamily, family_of
 
 CLUSTER_INFO = "/api/v1/namespaces/kube-public/configmaps/cluster-info"

@@ -14,23 +14,24 @@ from kajitori.app.commands.joining.admission import introduce
 from kajitori.app.commands.joining.cluster_contact import (
     key_hashes,
 )
+from kajitori.app.commands.options import JoinOptions, UpOptions
 from kajitori.app.commands.start import start
 from kajitori.app.commands.up import up
 from kajitori.app.settings.secure_defaults import confined
-from kajitori.certificates.machine_identity import Identity, write_identity
-from kajitori.certificates.node_certificates import CLIENT, SERVING, NodeIsAlive, Purpose, signed_pair
-from kajitori.cli.console import progress
-from kajitori.cli.interface import CommandError, JoinOptions, UpOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.datadir import data_dir
-from kajitori.datadir.failure import about_file
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, read_record, write_record
+from kajitori.cluster.certificates.machine_identity import Identity, write_identity
+from kajitori.cluster.certificates.node_certificates import CLIENT, SERVING, NodeIsAlive, Purpose, signed_pair
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.failure import about_file
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_record
+from kajitori.cluster.sandbox.registry import is_named
 from kajitori.kit.clock import Clock, SystemClock
+from kajitori.kit.console import progress
+from kajitori.kit.errors import CommandError
 from kajitori.kit.system.users import is_root
-from kajitori.sandbox.registry import is_named
 
 DEATH_LIMIT_S, DEATH_LOOK_S = 90.0, 5.0
 

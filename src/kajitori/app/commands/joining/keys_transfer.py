@@ -24,13 +24,13 @@ from kajitori.api.kinds.rbac import ROLE, ROLE_BINDING
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.apiserver.authn.pki_files import write_secret
 from kajitori.apiserver.authn.rotation import SHARED_FILES
-from kajitori.cli.interface import CommandError
-from kajitori.cli.options.cluster import Scope, in_scope
 from kajitori.client.interface import Client
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ETCD, FIRST_RELEASE, ClusterRecord
-from kajitori.etcd.member import CLIENT_PORT, known_members, member_address
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.options import Scope, in_scope
+from kajitori.cluster.datadir.record import ETCD, FIRST_RELEASE, ClusterRecord
+from kajitori.cluster.etcd.member import CLIENT_PORT, known_members, member_address
 from kajitori.kit.addresses import with_port
+from kajitori.kit.errors import CommandError
 
 NAMESPACE = "kube-system"
 VALID_S = 7200.0

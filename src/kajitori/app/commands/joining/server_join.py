@@ -9,21 +9,22 @@ from contextlib import suppress
 from kajitori.app.commands.joining.admission import introduce
 from kajitori.app.commands.joining.keys_transfer import ServerKeys, fetch, install
 from kajitori.app.commands.joining.tokens import delete_token
+from kajitori.app.commands.options import JoinOptions
 from kajitori.app.commands.preflight import check_start
 from kajitori.app.commands.start import start
 from kajitori.app.settings.secure_defaults import confined
 from kajitori.app.wiring.version_skew import reject_distant_server
-from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.interface import Client
-from kajitori.credentials.prepare import forget_cas, prepare
-from kajitori.datadir import data_dir
-from kajitori.datadir.failure import about_file
-from kajitori.datadir.known_servers import write_servers
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.record import ClusterRecord, write_record
-from kajitori.etcd.member import program
-from kajitori.etcd.membership import take_part
+from kajitori.cluster.credentials.prepare import forget_cas, prepare
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.failure import about_file
+from kajitori.cluster.datadir.known_servers import write_servers
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.etcd.member import program
+from kajitori.cluster.etcd.membership import take_part
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.errors import CommandError
 
 
 def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOptions) -> None:

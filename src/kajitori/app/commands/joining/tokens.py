@@ -14,14 +14,14 @@ from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
 from kajitori.app.commands.joining.cluster_contact import key_hashes
 from kajitori.app.commands.joining.keys_transfer import VALID_S, collect, offer, seal
-from kajitori.cli.interface import CommandError
-from kajitori.cli.reports import JoinCommand, Token
+from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.datadir.addresses import reached_at
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.network_options import reject_copy, reject_further_nodes
+from kajitori.cluster.datadir.record import ClusterRecord, read_record, require_server
+from kajitori.cluster.reports import JoinCommand, Token
 from kajitori.controllers.bootstrap_tokens import NAMESPACE, PREFIX, TYPE, expires_at_s, field_of, is_token
-from kajitori.credentials.administrator import ask
-from kajitori.datadir.addresses import reached_at
-from kajitori.datadir.layout import Layout
-from kajitori.datadir.network_options import reject_copy, reject_further_nodes
-from kajitori.datadir.record import ClusterRecord, read_record, require_server
+from kajitori.kit.errors import CommandError
 
 GROUP = "system:bootstrappers:kubeadm:default-node-token"
 _LETTERS = string.ascii_lowercase + string.digits

@@ -1,0 +1,64 @@
+"""Reads a backup: a gzip-compressed tar archive, whose CRC covers all members. All functions raise OSError or
+CommandError."""
+
+import gzip
+import os
+import shutil
+import tarfile
+import zlib
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path, PurePosixPath
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.kit.errors import CommandError
+
+VOLUMES_MEMBER = "volumes.tar"
+_CHUNK_BYTES = 1 << 20
+
+
+def verify_archive(archive: Path) -> None:
+    with _checked_stream(archive):
+        pass
+
+
+def has_volumes(archive: Path) -> bool:
+    with suppress(tarfile.TarError, OSError, EOFError, zlib.error), tarfile.open(archive, "r|gz") as file:
+        return any(member.name == VOLUMES_MEMBER for member in file)
+    return False  # `unpack` reports the fault
+
+
+def unpack(layout: Layout, archive: Path) -> None:
+    """Extract only a cluster's plain files and directories, readable by their owner alone."""
+    parts = (layout.pki.name, layout.settings.name, layout.store.name, layout.record.name, VOLUMES_MEMBER)
+    with _checked_stream(archive) as stream, tarfile.open(fileobj=stream, mode="r:") as file:
+        for member in file:
+            path = PurePosixPath(member.name)
+            if not path.parts or path.is_absolute() or ".." in path.parts or path.parts[0] not in parts:
+                raise CommandError(f"{archive} is not a backup of a cluster: it contains {member.name}")
+            target = layout.root / path
+            if member.isdir():
+                target.mkdir(mode=0o700, exist_ok=True)
+            elif member.isfile() and (content := file.extractfile(member)):
+                target.parent.mkdir(mode=0o700, exist_ok=True)
+                with open(target, "xb", opener=_private) as copy:
+                    shutil.copyfileobj(content, copy, _CHUNK_BYTES)
+
+
+@contextmanager
+def _checked_stream(archive: Path) -> Iterator[gzip.GzipFile]:
+    """The uncompressed content. The rest is read at the end of the context, because the CRC follows tar's end
+    marker."""
+    try:
+        with gzip.open(archive) as stream:
+            yield stream
+            while stream.read(_CHUNK_BYTES):
+                pass
+    except (tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error) as error:
+        raise CommandError(
+            f"{archive} is not a backup, is damaged or is incomplete ({error}): use another copy"
+        ) from error
+
+
+def _private(path: str, flags: int) -> int:
+    return os.open(path, flags, 0o600)

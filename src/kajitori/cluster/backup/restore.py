@@ -1,0 +1,217 @@
+"""`kajitori restore` puts a backup into a new data directory, or in place of a stopped cluster's objects.
+
+Images and logs are never touched, and volumes only if the backup has them. Everything is unpacked, verified and
+flushed before `restore_commit` replaces anything. Replaced files are moved aside.
+"""
+
+import asyncio
+import os
+import shutil
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from kajitori.cluster.backup.archive import VOLUMES_MEMBER, unpack
+from kajitori.cluster.backup.save import as_command_error
+from kajitori.cluster.backup.volumes import release_volumes, unpack_volumes
+from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.addresses import outside_addresses
+from kajitori.cluster.datadir.known_servers import read_servers
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running, lock_data_dir
+from kajitori.cluster.datadir.options import Scope, in_scope
+from kajitori.cluster.datadir.record import ETCD, BrokenRecord, ClusterRecord, UnfinishedRestore, read_record
+from kajitori.cluster.datadir.restore_commit import MissingDraft, Move, commit, recover, remove_drafts
+from kajitori.cluster.etcd.member import known_members, member_address
+from kajitori.cluster.etcd.membership import running_members
+from kajitori.cluster.etcd.move import RESTORED_SKIP
+from kajitori.cluster.host.processes import end_orphans
+from kajitori.kit.clock import SystemClock
+from kajitori.kit.console import confirm, progress
+from kajitori.kit.durability import open_directory, sync_file_system
+from kajitori.kit.errors import CommandError
+from kajitori.kit.mounts import is_mount
+from kajitori.storage.copying import skip_revisions, verify_records
+
+REVISIONS_PER_S = 10_000
+"""Revisions continue at this multiple of the time, so that each restore is ahead of all earlier ones."""
+_OF_THE_MACHINE = ("joined_as", "machine_ip", "second_machine_ip", "vacant", *in_scope(Scope.MACHINE))
+"""Fields of the record that a restore in place keeps. The backup may be another server's, and volumes belong to the
+names of this machine's nodes."""
+_OWN_STORES = frozenset({"sqlite", ETCD})
+_ONLY_KEYS = (
+    "this backup has keys and settings but no objects, because the cluster's store is not in its data directory: "
+    "restore an external etcd with `etcdctl snapshot restore`"
+)
+
+
+def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False) -> str:
+    """Prepare the data directory so that `kajitori up` starts the saved cluster. Returns the steps to take on the other
+    servers, if there are any. Raises CommandError."""
+    layout = Layout(root)
+    data_dir.reject_foreign(layout)
+    with suppress(MissingDraft):
+        recover(layout)
+    in_place, existed = data_dir.is_ours(layout), root.exists()
+    present = _stopped_server(layout) if in_place else None
+    saved = Layout(layout.restore_draft)
+    with as_command_error(root):
+        data_dir.make(layout, with_runtime=False)
+        held = lock_data_dir(layout)
+        try:
+            remove_drafts(layout)
+            record = _merged(_checked(saved, archive), present)
+            keeps_keys = _has_same_ca(layout, saved)
+            if record.store not in _OWN_STORES:
+                progress(_ONLY_KEYS)
+            if in_place:
+                _confirm(layout, archive, record, other_ca=not keeps_keys, force=force, yes=yes)
+            others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
+            _install(layout, saved, record, in_place=in_place, keeps_keys=keeps_keys)
+        finally:
+            with suppress(OSError):
+                remove_drafts(layout)
+            if not in_place:
+                layout.lock.unlink()
+            os.close(held)
+            if not existed and not data_dir.entries(layout):
+                root.rmdir()
+    return others
+
+
+def _stopped_server(layout: Layout) -> ClusterRecord | None:
+    """The present record; None if it is lost. Raises CommandError unless all servers are stopped."""
+    if is_running(layout):
+        raise CommandError(
+            f"the cluster in {layout.root} is running: stop every server with `kajitori down`, then run this again"
+        )
+    end_orphans(layout)
+    try:
+        record = read_record(layout)
+    except UnfinishedRestore as unfinished:
+        record = unfinished.record
+    except BrokenRecord:
+        record = None
+    if record is not None and not record.role.is_server:
+        raise CommandError(f"this machine is the worker {record.joined_as}: restore the backup on a server")
+    if running := asyncio.run(running_members(layout, SystemClock())):
+        raise CommandError(
+            f"other servers are still running ({', '.join(running)}) and would continue as a second cluster: stop "
+            "them with `kajitori down`, then run this again; if one of them has already been restored, run `kajitori "
+            "store rejoin` here instead"
+        )
+    return record
+
+
+def _checked(saved: Layout, archive: Path) -> ClusterRecord:
+    """Unpack the archive and verify it. Returns its record."""
+    progress(f"verifying {archive}")
+    saved.root.mkdir(mode=0o700)
+    with open_directory(saved.root) as disk:
+        unpack(saved, archive)
+        sync_file_system(disk)
+    record = read_record(saved)
+    if record is None:
+        raise CommandError(f"{archive} is incomplete: it has no {saved.record.name}")
+    if record.store in _OWN_STORES and not saved.store.exists():
+        raise CommandError(f"{archive} is incomplete: it has no {saved.store.name}")
+    if saved.store.exists():
+        if fault := verify_records(saved.store):
+            raise CommandError(f"the datastore in {archive} is damaged ({fault}): use another backup")
+        skip_revisions(saved.store, RESTORED_SKIP, int(time.time() * REVISIONS_PER_S))
+    return record
+
+
+def _merged(saved: ClusterRecord, present: ClusterRecord | None) -> ClusterRecord:
+    record = saved
+    if present is not None:
+        record = replace(saved, **{name: getattr(present, name) for name in _OF_THE_MACHINE})
+        if {saved.store, present.store} <= _OWN_STORES:
+            record = replace(record, store=present.store)
+    if record.machine_ip and record.machine_ip not in outside_addresses():
+        record = replace(record, machine_ip=member_address(replace(record, machine_ip="")))
+    return record
+
+
+def _has_same_ca(layout: Layout, saved: Layout) -> bool:
+    own, other = (_content(each.pki / "ca.key") for each in (layout, saved))
+    return own is not None and own == other
+
+
+def _content(path: Path) -> bytes | None:
+    return path.read_bytes() if path.is_file() else None
+
+
+def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: bool, force: bool, yes: bool) -> None:
+    if other_ca and (layout.pki / "ca.key").exists() and not force:
+        raise CommandError(
+            f"{archive} has a different CA than {layout.root}: it is a backup of another cluster, or older than a CA "
+            "rotation; --force restores it with its CA, and the other machines must then join again"
+        )
+    replaced = "all objects" if record.store in _OWN_STORES else "the keys and settings"
+    has_volumes = (layout.restore_draft / VOLUMES_MEMBER).exists()
+    volumes = "The volumes that it contains are replaced too" if has_volumes else "Volumes are kept"
+    warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. {volumes}."
+    confirm(warning, "Restore the backup?", yes=yes)
+
+
+def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> str:
+    if len(known_members(layout)) == 1 and len(read_servers(layout.servers)) < 2:
+        return ""
+    join = "the join command that `kajitori token create --control-plane` prints here"
+    if not keeps_keys:
+        return f"`kajitori down --purge --force --keep-volumes`, and {join}"
+    if any(_content(path) != _content(layout.settings / path.name) for path in saved.settings.glob("*")):
+        return f"{join}, because the backup has different files in {layout.settings}"
+    return "`kajitori store rejoin` and `kajitori up`"
+
+
+def _install(layout: Layout, saved: Layout, record: ClusterRecord, *, in_place: bool, keeps_keys: bool) -> None:
+    """With the same CA the present certificates stay: they are newer, and other servers may share an etcd CA that the
+    backup does not have yet."""
+    stamp, packed = f"{time.strftime('%Y%m%d-%H%M%S')}-{os.urandom(2).hex()}", saved.root / VOLUMES_MEMBER
+    aside, volumes_aside = layout.before_restore(stamp), layout.volumes_before_restore(stamp)
+    install = [(path, layout.volumes / path.name) for path in unpack_volumes(layout, packed)] if packed.exists() else []
+    set_aside = [(path, volumes_aside / path.name) for _, path in install if os.path.lexists(path)]
+    if install:
+        release_volumes(layout, record)
+    with open_directory(saved.root) as disk:
+        if in_place:
+            set_aside += _replaced_state(layout, saved.root / aside.name, aside, keeps_keys=keeps_keys)
+        sync_file_system(disk)
+    install += _moves(saved.pki, layout.pki, overwrite=False) if keeps_keys else _moves_whole(saved.pki, layout.pki)
+    install += _moves(saved.settings, layout.settings, overwrite=True)
+    install += _moves_whole(saved.store, layout.store)
+    commit(layout, record, set_aside, install)
+    for name, path in (("volumes are", volumes_aside), ("state is", aside)):
+        if path.exists():
+            progress(f"the replaced {name} in {path}; delete it when you no longer need it")
+
+
+def _replaced_state(layout: Layout, draft: Path, aside: Path, *, keeps_keys: bool) -> list[Move]:
+    """Copy the record and the settings to `draft`. Returns the moves that bring it and the other files to `aside`."""
+    draft.mkdir(mode=0o700)
+    if layout.record.exists():
+        shutil.copy2(layout.record, Layout(draft).record)
+    if layout.settings.exists():
+        shutil.copytree(layout.settings, Layout(draft).settings)
+    keys = () if keeps_keys else (layout.pki,)
+    replaced = list(filter(Path.exists, (*sorted(layout.root.glob(f"{layout.store.name}*")), layout.etcd.root, *keys)))
+    if mounted := next(filter(is_mount, replaced), None):
+        raise CommandError(f"{mounted} is a mount point, which cannot be replaced: unmount it")
+    return [(draft, aside), *((path, aside / path.name) for path in replaced)]
+
+
+def _moves_whole(source: Path, target: Path) -> list[Move]:
+    return [(source, target)] if source.exists() else []
+
+
+def _moves(source: Path, target: Path, *, overwrite: bool) -> Iterator[Move]:
+    """Without `overwrite`, only a missing directory is restored: single keys would not fit the present ones."""
+    if source.is_dir() and target.exists():
+        for path in sorted(source.iterdir()):
+            yield from _moves(path, target / path.name, overwrite=overwrite)
+    elif source.is_dir() or (overwrite and source.exists()):
+        yield source, target

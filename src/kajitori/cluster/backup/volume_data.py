@@ -1,0 +1,29 @@
+"""Names the PersistentVolumes whose data is in the data directory."""
+
+import asyncio
+
+from kajitori.api.kinds.core import PERSISTENT_VOLUME
+from kajitori.api.meta import name_of
+from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.datadir.data_dir import volume_directories
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running
+from kajitori.kit.errors import CommandError
+
+RESPONSE_LIMIT_S = 5.0
+
+
+def describe_volumes(layout: Layout) -> list[str]:
+    """One line for each volume: its directory and, if the API server responds, its claim."""
+    directories = volume_directories(layout)
+    claims = _claims(layout) if directories and is_running(layout) else {}
+    return [f"{path} (claim {claims[path.name]})" if path.name in claims else str(path) for path in directories]
+
+
+def _claims(layout: Layout) -> dict[str, str]:
+    try:
+        volumes = ask(layout, lambda client: asyncio.wait_for(client.list(PERSISTENT_VOLUME), RESPONSE_LIMIT_S))
+    except (CommandError, TimeoutError):
+        return {}
+    references = ((name_of(volume), volume["spec"].get("claimRef")) for volume in volumes.items)
+    return {name: f"{claim.get('namespace')}/{claim.get('name')}" for name, claim in references if claim}

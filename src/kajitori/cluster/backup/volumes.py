@@ -1,0 +1,138 @@
+"""The data of this machine's local-path volumes in a backup: a tar archive of its own inside the backup.
+
+All functions raise OSError or CommandError.
+"""
+
+import asyncio
+import fcntl
+import os
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from kajitori.api.objects.local_path import IMAGE_FILE
+from kajitori.cluster.datadir.data_dir import volume_directories
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.volume_format import holds_image
+from kajitori.kit import durability, tar
+from kajitori.kit.console import progress, warn
+from kajitori.kit.errors import CommandError
+from kajitori.kit.mounts import current_mounts_under, is_mount
+
+
+def pack_volumes(layout: Layout, packed: Path) -> bool:
+    """Write the file `packed`. Returns False if there are no volumes."""
+    directories = [path for path in volume_directories(layout) if not path.name.startswith(".")]
+    if not directories:
+        progress("this machine has no volumes")
+        return False
+    names = [_member_name(path) for path in directories]
+    progress(f"saving {len(directories)} volume(s)")
+    with packed.open("w+b", buffering=0) as file:
+        with _images_at_rest(layout, [path for path in directories if holds_image(path)]):
+            if asyncio.run(tar.pack(layout.volumes, names, file.fileno())):
+                warn("files changed while they were saved: for a consistent copy, stop the pods that write them")
+        file.seek(0)
+        _reject_long_paths(file.fileno())
+    return True
+
+
+def _member_name(directory: Path) -> str:
+    """A volume that is a link to another disk is saved with its files. Links inside volumes are never followed."""
+    for point in current_mounts_under(directory):
+        if Path(point) != directory.resolve():
+            warn(f"{point} is another file system inside volume {directory.name}, and is not saved")
+    if not directory.is_symlink():
+        return directory.name
+    if not directory.is_dir():
+        raise CommandError(
+            f"volume {directory.name} is a link to {directory.readlink()}, which is not a directory: mount its disk, "
+            "or remove the link"
+        )
+    return f"{directory.name}/."
+
+
+def _reject_long_paths(descriptor: int) -> None:
+    for path in tar.paths_in(descriptor):
+        if len(path) > tar.PATH_BYTES_MAX:
+            volume, _, inside = path.decode(errors="replace").partition("/")
+            raise CommandError(
+                f"volume {volume} has a path of more than {tar.PATH_BYTES_MAX} bytes ({inside[:60]!r}...), which could "
+                "not be restored: shorten or delete it"
+            )
+
+
+@contextmanager
+def _images_at_rest(layout: Layout, directories: Sequence[Path]) -> Iterator[None]:
+    """Holds the lock that a node takes to mount or expand an image, so that none changes during the context."""
+    with ExitStack() as locks:
+        busy = [path for path in directories if not _try_lock(locks.enter_context(durability.open_directory(path)))]
+        if mounted := [path for path in directories if _is_mounted(path / IMAGE_FILE)]:
+            if is_running(layout) or _containers_run(layout):
+                busy += mounted
+            else:  # earlier versions keep volumes mounted after `down`
+                os.sync()
+        if busy:
+            names = ", ".join(sorted({path.name for path in busy}))
+            raise CommandError(
+                f"volumes with an enforced size cannot be saved while pods use them ({names}): stop these pods, or "
+                "the cluster with `kajitori down`"
+            )
+        yield
+
+
+def _try_lock(descriptor: int) -> bool:
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+def _is_mounted(image: Path) -> bool:
+    return bool(subprocess.run(["losetup", "--associated", str(image)], capture_output=True, check=False).stdout)
+
+
+def _containers_run(layout: Layout) -> bool:
+    """Containers outlive a supervisor that was killed."""
+    from kajitori.cluster.nodes.host_nodes import HostNode
+    from kajitori.cluster.nodes.teardown import node_is_running
+
+    return any(node_is_running(HostNode(layout.root, node)) for node in layout.node_folders())
+
+
+def unpack_volumes(layout: Layout, packed: Path) -> list[Path]:
+    """Extract the volumes beside the present ones, and wait until they are on disk. Returns their directories."""
+    progress("unpacking volumes")
+    layout.volumes.mkdir(mode=0o700, exist_ok=True)
+    layout.volumes_draft.mkdir(mode=0o700)
+    with packed.open("rb") as file, durability.open_directory(layout.volumes_draft) as disk:
+        asyncio.run(tar.unpack(file.fileno(), layout.volumes_draft))
+        durability.sync_file_system(disk)
+    found = []
+    for restored in sorted(layout.volumes_draft.iterdir()):
+        present = layout.volumes / restored.name
+        if is_mount(present):
+            raise CommandError(f"volume {present} is a mount point, which cannot be replaced: unmount it")
+        if restored.is_symlink():  # earlier versions saved such a volume without its files
+            warn(f"the backup has only a link for volume {restored.name}, so its data is not restored")
+            if os.path.lexists(present):
+                continue
+        elif present.is_symlink():
+            warn(f"volume {present} is restored as a directory; its link's target {present.readlink()} is unchanged")
+        found.append(restored)
+    return found
+
+
+def release_volumes(layout: Layout, record: ClusterRecord) -> None:
+    """End the containers and mounts that a killed cluster left: they would keep using the replaced data."""
+    if nodes := layout.node_folders():
+        from kajitori.cluster.nodes.teardown import stop_node
+
+        if _containers_run(layout):
+            progress("stopping the containers that are still running")
+        for node in nodes:
+            asyncio.run(stop_node(layout, record, node, purge=False))

@@ -1,0 +1,223 @@
+"""Names every path in the data directory; no other module does."""
+
+import hashlib
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from kajitori.cluster.datadir.sandbox import SandboxLayout
+
+
+@dataclass(frozen=True, slots=True)
+class NodeLayout:
+    """One node's part of the data directory."""
+
+    root: Path
+    runtime: Path
+    """Sockets and pidfiles. The path is short, because that of a Unix socket has at most 107 bytes."""
+
+    @property
+    def containerd_socket(self) -> Path:
+        return self.runtime / "containerd.sock"
+
+    @property
+    def containerd_log(self) -> Path:
+        return self.root / "containerd" / "containerd.log"
+
+    @property
+    def envoy_log(self) -> Path:
+        return self.root / "ingress" / "envoy.log"
+
+
+@dataclass(frozen=True, slots=True)
+class EtcdLayout:
+    """The part of the data directory that belongs to this server's etcd member."""
+
+    root: Path
+
+    @property
+    def data(self) -> Path:
+        return self.root / "data"
+
+    @property
+    def birth(self) -> Path:
+        """A member without data starts only while this file exists: the members with which it begins, or that it joins.
+
+        A member whose disk is lost must not begin a new, empty cluster.
+        """
+        return self.root / "birth.json"
+
+    @property
+    def restored(self) -> Path:
+        """This file exists from a restore until the first start, which begins a new cluster."""
+        return self.root / "restored"
+
+    @property
+    def members(self) -> Path:
+        """The addresses at which all members last responded: `HOST:PORT`."""
+        return self.root / "members.json"
+
+    @property
+    def address(self) -> Path:
+        """The address that this member had at its last start."""
+        return self.root / "address"
+
+    @property
+    def trusted(self) -> Path:
+        """The CAs that this member trusts since its last start."""
+        return self.root / "trusted.crt"
+
+
+_NAMES = frozenset({"cluster", "lock", "supervisor", "kubeconfig", "pki", "store", "logs"})
+_NAMES |= {"parts", "identities", "nodes", "settings", "servers", "etcd", "apiserver"}
+_WHOLE_NAMES = re.compile(r"volumes|\.sandbox|\.restore|before-restore\.\d{8}-\d{6}-[0-9a-f]{4}")
+_COPIES = (".bak", ".old", ".orig", ".tar", ".gz", ".tgz", ".xz", ".zst", ".zip")
+"""Endings of the copies that users make."""
+
+
+@dataclass(frozen=True, slots=True)
+class Layout:
+    """The data directory of one cluster."""
+
+    root: Path
+
+    def owns(self, name: str) -> bool:
+        """Whether an entry of the data directory belongs to Kajitori. Drafts of files begin with a dot."""
+        is_known = name.lstrip(".").split(".")[0] in _NAMES and not name.endswith(_COPIES)
+        return is_known or _WHOLE_NAMES.fullmatch(name) is not None
+
+    @property
+    def record(self) -> Path:
+        return self.root / "cluster.json"
+
+    @property
+    def lock(self) -> Path:
+        return self.root / "lock"
+
+    @property
+    def supervisor_pid(self) -> Path:
+        return self.root / "supervisor.pid"
+
+    @property
+    def foreground_pid(self) -> Path:
+        """The supervisor's pid, if it runs in the foreground."""
+        return self.root / "supervisor.foreground"
+
+    @property
+    def service_environment(self) -> Path:
+        """Environment variables for the systemd service."""
+        return self.root / "supervisor.env"
+
+    @property
+    def kubeconfig(self) -> Path:
+        return self.root / "kubeconfig"
+
+    @property
+    def is_of_test_cluster(self) -> bool:
+        """Such a directory has no record. Only the cluster of `kajitori test` writes this second kubeconfig."""
+        return (self.root / "undisturbed.kubeconfig").exists()
+
+    @property
+    def merged_kubeconfigs(self) -> Path:
+        """Lists the users' files into which `kubeconfig --merge` has written."""
+        return self.root / "kubeconfig.merged.json"
+
+    @property
+    def pki(self) -> Path:
+        return self.root / "pki"
+
+    @property
+    def settings(self) -> Path:
+        """Configuration files of the API server that a new cluster starts with."""
+        return self.root / "settings"
+
+    @property
+    def store(self) -> Path:
+        return self.root / "store.db"
+
+    @property
+    def journal(self) -> Path:
+        """With this name, releases without a journal also set it aside in a restore, and delete it in a purge."""
+        return self.root / "store.db.journal"
+
+    @property
+    def moved_store(self) -> Path:
+        """The store from before its objects were moved to etcd."""
+        return self.root / "store.db.moved"
+
+    @property
+    def unfinished_copy(self) -> Path:
+        """This file exists while `up --from` writes the store."""
+        return self.root / "store.db.copying"
+
+    @property
+    def restore_draft(self) -> Path:
+        """Where a backup is unpacked and checked before it replaces anything."""
+        return self.root / ".restore"
+
+    @property
+    def volumes_draft(self) -> Path:
+        """The same for a backup's volumes, which may be on another file system."""
+        return self.volumes / ".restore"
+
+    def volumes_before_restore(self, stamp: str) -> Path:
+        """The volumes that one restore has replaced."""
+        return self.volumes / f".before-restore.{stamp}"
+
+    def before_restore(self, stamp: str) -> Path:
+        """The files that one restore has replaced."""
+        return self.root / f"before-restore.{stamp}"
+
+    @property
+    def etcd(self) -> EtcdLayout:
+        return EtcdLayout(self.root / "etcd")
+
+    @property
+    def sandbox(self) -> SandboxLayout:
+        return SandboxLayout(self.root / ".sandbox")
+
+    @property
+    def api_socket(self) -> Path:
+        """The API server's Unix socket, for clients of the same owner on this machine."""
+        return self.root / "apiserver.sock"
+
+    @property
+    def servers(self) -> Path:
+        """The addresses of all API servers, on a machine that joined a cluster: a JSON list of `HOST:PORT`."""
+        return self.root / "servers.json"
+
+    @property
+    def logs(self) -> Path:
+        return self.root / "logs"
+
+    @property
+    def volumes(self) -> Path:
+        return self.root / "volumes"
+
+    @property
+    def runtime(self) -> Path:
+        """A directory below /run for each data directory."""
+        return Path("/run/kajitori") / hashlib.sha256(str(self.root).encode()).hexdigest()[:8]
+
+    def state(self, component: str) -> Path:
+        """The supervisor's notes about a component: pid, start, restarts."""
+        return self.root / "parts" / f"{component}.json"
+
+    def log(self, component: str) -> Path:
+        return self.logs / f"{component}.log"
+
+    def errors(self, component: str) -> Path:
+        """The file for a process's direct output, which is short: its records go to its log."""
+        return self.logs / f"{component}.err"
+
+    def identity(self, name: str) -> Path:
+        """The kubeconfig of one of the cluster's own identities."""
+        return self.root / "identities" / f"{name}.kubeconfig"
+
+    def node(self, name: str) -> NodeLayout:
+        return NodeLayout(self.root / "nodes" / name, self.runtime / name)
+
+    def node_folders(self) -> list[str]:
+        """Names of all nodes that have files here, including those of earlier starts with more nodes."""
+        folder = self.root / "nodes"
+        return sorted(path.name for path in folder.iterdir() if path.is_dir()) if folder.is_dir() else []

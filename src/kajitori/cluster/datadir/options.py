@@ -1,0 +1,190 @@
+"""The options of `up` that a cluster stores. Standard library only, because the supervisor imports it.
+
+One field of `ClusterOptions` declares an option with its type, default, scope and help. The command line, the keys of
+`up --config`, the stored cluster configuration and the reference in the manual all follow from it.
+"""
+
+from dataclasses import dataclass, field, fields, replace
+from enum import Flag, auto
+from typing import Any, TypeVar
+
+from kajitori.configuration.option import Kind, Option
+from kajitori.upstream.release import RELEASE, RELEASES
+
+T = TypeVar("T")
+
+DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy", "cni")
+STORES = ("sqlite", "etcd", "memory")
+LOG_LEVELS = ("debug", "info", "warning", "error")
+NODE_NETWORK = "10.89.0.0/24"
+CLUSTER, NETWORK = "Cluster options", "Network options"
+_PORTS = (1, 65535)
+
+
+class Scope(Flag):
+    """Where an option applies."""
+
+    SERVER = auto()
+    """Only servers take it. All other options are also options of `join`."""
+    SHARED = auto()
+    """A server that joins copies it from the cluster. Servers of earlier releases reject unknown shared options."""
+    MACHINE = auto()
+    """It describes this machine, so `restore` keeps the present value."""
+
+
+def _option(default: T, scope: Scope, help_text: str, kind: Kind = "text", section: str = CLUSTER, **more: Any) -> T:
+    shown = str(default).lower() if isinstance(default, bool) else "" if default in ("", ()) else str(default)
+    option = Option("", help_text, kind, default=shown, **more)
+    return field(default=default, metadata={"scope": scope, "option": option, "section": section})
+
+
+def _flags(scope: Scope) -> tuple[str, ...]:
+    """The flags of an upstream component, as `--name=value`. An `OptionTable` with the field's name declares them."""
+    return field(default=(), metadata={"scope": scope})
+
+
+_ALL_SERVERS = Scope.SERVER | Scope.SHARED
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterOptions:
+    """The values of the stored options. The field `http_port` is the option `--http-port`."""
+
+    nodes: int = _option(
+        1,
+        Scope.SERVER | Scope.MACHINE,
+        "Number of real nodes; 0 for none. Also resizes a running cluster.",
+        "number",
+        bounds=(0, 64),
+    )
+    simulated_nodes: int = _option(
+        0,
+        Scope.SERVER,
+        "Number of simulated nodes, or a YAML file with node groups.",
+        "number-or-file",
+        bounds=(0, 10_000),
+    )
+    adopt_nodes: bool = _option(
+        False,
+        Scope.SERVER,
+        "Simulate Nodes with kwok's annotation, also beside real nodes or without --simulated-nodes.",
+        "flag",
+        is_advanced=True,
+    )
+    kubernetes_version: str = _option(
+        RELEASE,
+        Scope.SHARED,
+        f"{', '.join(RELEASES)} (preview).",
+        metavar="VERSION",
+        suggestions=RELEASES,
+    )
+    store: str = _option(
+        "sqlite",
+        _ALL_SERVERS,
+        "sqlite, etcd (embedded, for high availability), memory or etcd://HOST:PORT,...",
+        suggestions=STORES,
+    )
+    apiserver_processes: int = _option(
+        1,
+        Scope.SERVER | Scope.MACHINE,
+        "Number of processes that serve API requests, each with a copy of all objects.",
+        "number",
+        bounds=(1, 32),
+    )
+    request_memory: int = _option(
+        256,
+        Scope.SERVER | Scope.MACHINE,
+        "Memory of the API server for unfinished requests, large writes and unsent responses, in MiB.",
+        "number",
+        metavar="MIB",
+        bounds=(64, 65_536),
+        is_advanced=True,
+    )
+    disable: tuple[str, ...] = _option(
+        (),
+        Scope.SHARED,
+        f"Components to turn off: {', '.join(DISABLEABLE)}.",
+        "list",
+        metavar="NAME,...",
+        choices=DISABLEABLE,
+    )
+    scheduler_config: str = _option("", _ALL_SERVERS, "KubeSchedulerConfiguration file.", "file")
+    decision_log: str = _option("", Scope.SERVER | Scope.MACHINE, "Write scheduling decisions as JSON lines.", "file")
+    journal_size: int = _option(
+        256,
+        Scope.SERVER | Scope.MACHINE,
+        "Size limit of the journal of writes, in MiB; 0 turns it off.",
+        "number",
+        metavar="MIB",
+        bounds=(0, 16_384),
+    )
+    journal_age: int = _option(
+        168,
+        Scope.SERVER | Scope.MACHINE,
+        "Hours after which a write expires from the journal.",
+        "number",
+        metavar="HOURS",
+        bounds=(1, 87_600),
+        is_advanced=True,
+    )
+    kubelet_config: str = _option("", Scope.MACHINE, "KubeletConfiguration file for real nodes.", "file")
+    log_level: str = _option(
+        "info", Scope.MACHINE, "debug, info, warning or error.", metavar="LEVEL", choices=LOG_LEVELS
+    )
+
+    port: int = _option(6443, _ALL_SERVERS | Scope.MACHINE, "API server port.", "number", NETWORK, bounds=_PORTS)
+    http_port: int = _option(80, Scope.MACHINE, "Ingress HTTP port.", "number", NETWORK, bounds=_PORTS)
+    https_port: int = _option(443, Scope.MACHINE, "Ingress HTTPS port.", "number", NETWORK, bounds=_PORTS)
+    tls_san: tuple[str, ...] = _option(
+        (),
+        _ALL_SERVERS | Scope.MACHINE,
+        "Additional host name or IP in the API server's certificate. Repeatable.",
+        "repeated",
+        NETWORK,
+        metavar="NAME",
+    )
+    node_network: str = _option(
+        NODE_NETWORK,
+        _ALL_SERVERS,
+        "IP range of this machine's nodes, one per IP family.",
+        section=NETWORK,
+        metavar="CIDR,...",
+        alias="node-cidr",
+    )
+    cluster_domain: str = _option(
+        "cluster.local",
+        Scope.SERVER,
+        "DNS domain of Services and pods. Only for a new cluster.",
+        section=NETWORK,
+        metavar="DOMAIN",
+    )
+    tunnel: str = _option(
+        "auto",
+        Scope.MACHINE,
+        "VXLAN for pod traffic to other machines; auto uses it only across routers.",
+        section=NETWORK,
+        choices=("auto", "always", "never"),
+        is_advanced=True,
+    )
+
+    apiserver: tuple[str, ...] = _flags(_ALL_SERVERS)
+    controllers: tuple[str, ...] = _flags(_ALL_SERVERS)
+    proxy: tuple[str, ...] = _flags(Scope.SHARED)
+
+
+def in_scope(scope: Scope) -> tuple[str, ...]:
+    """The names of the fields that have this scope."""
+    return tuple(each.name for each in fields(ClusterOptions) if scope in each.metadata["scope"])
+
+
+def sections() -> dict[str, list[Option]]:
+    """The command-line options, by the title of their section in the help."""
+    found: dict[str, list[Option]] = {}
+    for each in fields(ClusterOptions):
+        if option := each.metadata.get("option"):
+            found.setdefault(each.metadata["section"], []).append(replace(option, name=each.name.replace("_", "-")))
+    return found
+
+
+FLAG_FIELDS = tuple(each.name for each in fields(ClusterOptions) if "option" not in each.metadata)
+"""The fields that hold flags of upstream's components."""

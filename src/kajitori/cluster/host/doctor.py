@@ -1,0 +1,194 @@
+"""`kajitori doctor` checks what this host needs to run nodes, and names the command that installs what is missing."""
+
+import asyncio
+import importlib.util
+import os
+import platform
+import re
+import shutil
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import read_record
+from kajitori.cluster.host import kernel_checks
+from kajitori.cluster.host.bundled_programs import envoy_finding, kubectl_finding
+from kajitori.cluster.reports import Finding
+from kajitori.kit.distribution import KEYRING, install_command
+from kajitori.kit.errors import CommandError
+
+CNI_FOLDERS = (Path("/usr/lib/cni"), Path("/opt/cni/bin"), Path("/usr/libexec/cni"))
+CNI_PLUGINS = ("bridge", "host-local", "loopback", "portmap")
+DISK_FREE_MIN = 2 << 30
+# The oldest versions with the interfaces in use: CRI v1, and `nft` that reads only the requested tables.
+CONTAINERD_MIN, RUNC_MIN, NFT_MIN = (1, 6), (1, 0), (1, 0, 1)
+# Needed for `ip -json -batch`, and for the portmap plugin's `iptables -w`.
+IP_MIN, IPTABLES_MIN = (5, 0), (1, 8)
+# The first version with members that learn before they vote.
+ETCD_MIN = (3, 4)
+PYTHON_PACKAGES = ("grpc", "google.protobuf", "dns")
+"""Python modules that the extra `node` installs."""
+_PROGRAMS = (
+    ("containerd", ("containerd", "--version"), CONTAINERD_MIN, "containerd"),
+    ("ctr", ("ctr", "--version"), CONTAINERD_MIN, "containerd"),
+    ("runc", ("runc", "--version"), RUNC_MIN, "runc"),
+    ("nft", ("nft", "--version"), NFT_MIN, "nftables"),
+    ("ip", ("ip", "-Version"), IP_MIN, "iproute2"),
+    ("iptables", ("iptables", "--version"), IPTABLES_MIN, "iptables"),
+)
+
+
+def node_findings(data_dir: Path, *, only_fatal: bool = False) -> list[Finding]:
+    """The results of all checks. Those that run programs do so in parallel, because every `up` waits for them. With
+    `only_fatal`, kubectl and Envoy are not run."""
+    with ThreadPoolExecutor() as pool:
+        bundled = [
+            pool.submit(envoy_finding, run=not only_fatal),
+            *([] if only_fatal else [pool.submit(kubectl_finding)]),
+        ]
+        nftables, firewall = pool.submit(kernel_checks.nftables), pool.submit(_firewall)
+        containerd, *programs = pool.map(lambda program: _program(*program), _PROGRAMS)
+    return [
+        kernel_checks.privileges(),
+        containerd,
+        *programs,
+        _cni(),
+        _python_packages(),
+        *(check.result() for check in bundled),
+        kernel_checks.version(platform.release()),
+        kernel_checks.bridge_netfilter(),
+        nftables.result(),
+        firewall.result(),
+        kernel_checks.overlayfs(data_dir),
+        kernel_checks.cgroups(),
+        kernel_checks.security_module(containerd.version),
+        kernel_checks.inotify(),
+        _disk(data_dir),
+        _image_builder(),
+        _dockerfile_builder(),
+        *_etcd(data_dir),
+    ]
+
+
+def _etcd(data_dir: Path) -> list[Finding]:
+    """The program of the store, if the cluster here runs one."""
+    try:
+        record = read_record(Layout(data_dir))
+    except CommandError:
+        return []
+    if record is None or not record.runs_etcd:
+        return []
+    return [_program("etcd", ("etcd", "--version"), ETCD_MIN, "etcd-server")]
+
+
+def reject_missing(data_dir: Path, *, needs_cni: bool = True) -> None:
+    """Raises CommandError when something keeps nodes from running here."""
+    fatal = (finding for finding in node_findings(data_dir, only_fatal=True) if finding.fatal)
+    if bad := [finding for finding in fatal if needs_cni or finding.name != "CNI plugins"]:
+        lines = "\n".join(f"  {finding.name}: {finding.found}; {finding.remedy}" for finding in bad)
+        raise CommandError(f"this host cannot run nodes yet (see `kajitori doctor`):\n{lines}")
+
+
+def _which(program: str) -> str | None:
+    return shutil.which(program, path=f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin")
+
+
+def _image_builder() -> Finding:
+    needs = {"mmdebstrap": bool(_which("mmdebstrap")), "debian-archive-keyring": KEYRING.exists()}
+    if missing := [package for package, is_there in needs.items() if not is_there]:
+        commands = "; ".join(map(install_command, missing))
+        return Finding(
+            "image build", f"{', '.join(missing)} not found", f"{commands} (only for `kajitori image build`)"
+        )
+    return Finding("image build", "mmdebstrap and Debian's keyring")
+
+
+def _dockerfile_builder() -> Finding:
+    if path := _which("buildah"):
+        return Finding("buildah", path)
+    return Finding("buildah", "not found", f"{install_command('buildah')} (only to build Dockerfiles without BuildKit)")
+
+
+def _program(name: str, command: tuple[str, ...], at_least: tuple[int, ...], package: str) -> Finding:
+    path = _which(command[0])
+    if path is None:
+        return Finding(name, "not found", install_command(package), fatal=True)
+    try:
+        output = subprocess.run([path, *command[1:]], capture_output=True, text=True, timeout=60, check=True).stdout
+    except (OSError, subprocess.SubprocessError) as error:
+        return Finding(name, f"{path} does not run ({error})", install_command(package, again=True), fatal=True)
+    match = re.search(r"\bv?(\d+)\.(\d+)(?:\.(\d+))?", output)
+    version = tuple(int(part) for part in match.groups() if part) if match else ()
+    shown = ".".join(map(str, version)) or "of unknown version"
+    if version and version < at_least:
+        wanted = ".".join(map(str, at_least))
+        return Finding(name, f"{shown} at {path} is too old", f"install {package} {wanted} or newer", fatal=True)
+    return Finding(name, f"{shown} at {path}", version=version)
+
+
+def cni_folder() -> Path | None:
+    """The directory that has all CNI plugins that a node uses; None if there is none."""
+    return next((f for f in CNI_FOLDERS if all((f / plugin).exists() for plugin in CNI_PLUGINS)), None)
+
+
+def _cni() -> Finding:
+    if folder := cni_folder():
+        return Finding("CNI plugins", str(folder))
+    wanted = ", ".join(CNI_PLUGINS)
+    return Finding("CNI plugins", f"{wanted} not found", install_command("containernetworking-plugins"), fatal=True)
+
+
+def _python_packages() -> Finding:
+    missing = [name for name in PYTHON_PACKAGES if not _has_module(name)]
+    if not missing:
+        return Finding("Python packages", "all")
+    return Finding("Python packages", f"{', '.join(missing)} not found", "pip install 'kajitori[node]'", fatal=True)
+
+
+def _has_module(name: str) -> bool:
+    try:
+        return importlib.util.find_spec(name) is not None
+    except ModuleNotFoundError:
+        return False
+
+
+def _firewall() -> Finding:
+    """Find chains that drop traffic. Nodes let their pods through; only the owner opens ports to other machines."""
+    from kajitori.network.errors import NetworkError
+    from kajitori.network.kernel.dropping_chains import dropping_chains
+    from kajitori.network.podnet.firewalld import is_firewalld
+
+    if os.geteuid() != 0:
+        return Finding("firewall", "not checked, because this needs root")
+    try:
+        dropping = asyncio.run(dropping_chains())
+    except NetworkError as error:
+        return Finding("firewall", f"not checked: {error}")
+    if not dropping:
+        return Finding("firewall", "allows traffic")
+    if any(is_firewalld(chain) for _, chain in dropping):
+        return Finding(
+            "firewall",
+            "firewalld drops traffic",
+            "nodes add the cluster's networks to the zone trusted; open ports for external clients, such as "
+            "`firewall-cmd --add-port=443/tcp` for Ingresses, and 6443/tcp for joining machines",
+        )
+    chains = ", ".join(f"{hook}: {chain.family} {chain.table} {chain.name}" for hook, chain in dropping)
+    return Finding(
+        "firewall",
+        f"drops traffic ({chains})",
+        "nodes allow the cluster's own traffic; open ports for external clients, such as `ufw allow 443/tcp` for "
+        "Ingresses, and 6443/tcp for joining machines",
+    )
+
+
+def _disk(data_dir: Path) -> Finding:
+    there = next(path for path in (data_dir, *data_dir.parents) if path.is_dir())
+    free = shutil.disk_usage(there).free
+    shown = f"{free / (1 << 30):.1f} GiB free at {there}"
+    if free >= DISK_FREE_MIN:
+        return Finding("disk", shown)
+    return Finding(
+        "disk", shown, f"free some space: images and data need {DISK_FREE_MIN >> 30} GiB", fatal=free < 1 << 28
+    )

@@ -1,0 +1,165 @@
+"""Lists the processes of a cluster, checks whether one still runs, and ends processes without a supervisor."""
+
+import asyncio
+import json
+import os
+import time
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.files import replace_file
+from kajitori.kit.interpreter import module_command
+from kajitori.kit.process_identity import identify
+from kajitori.kit.system import signals
+from kajitori.kit.system.processes import boot_id, signal_until_exit
+
+NOTIFY = "KAJITORI_NOTIFY_FD"
+"""The variable that names the descriptor on which a process reports to the one that started it."""
+READ_AGAIN = signals.SIGUSR1
+"""Notifies the supervisor that the record has changed."""
+RENEW_NOW = signals.SIGUSR2
+"""Signals the supervisor to renew certificates now."""
+STOP_LIMIT_S = 15.0
+"""The limit for a stop, in addition to the time that the API server was configured to continue serving."""
+
+
+@dataclass(frozen=True, slots=True)
+class Component:
+    """A process that the supervisor keeps running."""
+
+    name: str
+    arguments: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class ComponentState:
+    """The supervisor's notes about a process that it started. `started` is in seconds since the epoch."""
+
+    pid: int
+    started: float
+    restarts: int
+    identity: str = ""
+    """See `_identity`. Releases up to d4ccf4ad wrote none."""
+
+
+_SHUTDOWN = ("delay-duration", "watch-termination-grace-period")
+
+
+def handles(supervisor: int | None, number: int) -> bool:
+    """Whether the supervisor handles a signal. One of an older version, which still runs, would be ended by it."""
+    if supervisor is None:
+        return False
+    status = Path(f"/proc/{supervisor}/status").read_text()
+    return bool(int(status.partition("SigCgt:")[2].split()[0], 16) >> (number - 1) & 1)
+
+
+def stop_limit_s(record: ClusterRecord) -> float:
+    """The time that a component may take to stop."""
+    try:
+        flags = Flags(record.apiserver)
+        return STOP_LIMIT_S + sum(flags.seconds(f"shutdown-{name}", 0.0) for name in _SHUTDOWN)
+    except BadConfiguration:  # the record was edited by hand; starting the server reports the mistake
+        return STOP_LIMIT_S
+
+
+def components_of(record: ClusterRecord) -> tuple[Component, ...]:
+    """All processes of the cluster on this machine."""
+    components = [Component("switch", ("switch",))] if record.has_switch else []
+    if record.runs_etcd:
+        components.append(Component("etcd", ("etcd",)))
+    if record.role.is_server:
+        components.append(Component("apiserver", ("apiserver",)))
+    disable = ("--disable", ",".join(record.disable)) if record.disable else ()
+    if record.role.is_server and not {"controllers", "scheduler"} <= set(record.disable):
+        profile = ("--scheduler-config", record.scheduler_config) if record.scheduler_config else ()
+        components.append(Component("controllers", ("controllers", *disable, *profile)))
+    if record.runs_simulator:
+        components.append(Component("simulator", ("simulator",)))
+    components += [Component(name, ("node", "--node", name, *disable)) for name in record.node_names]
+    return tuple(components)
+
+
+def worker_name(number: int) -> str:
+    return f"apiserver-{number}"
+
+
+def workers_of(record: ClusterRecord) -> list[str]:
+    """The names of the processes that the API server starts itself; none if it is a single process."""
+    count = record.apiserver_processes
+    return [worker_name(number + 1) for number in range(count)] if count > 1 and record.role.is_server else []
+
+
+def command_of(component: Component, layout: Layout) -> list[str]:
+    return module_command("kajitori", *component.arguments, "--data-dir", str(layout.root))
+
+
+def renewal_command(layout: Layout) -> list[str]:
+    return module_command("kajitori.cluster.certificates.renewal", str(layout.root))
+
+
+def _identity(pid: int, layout: Layout) -> str:
+    """Differs after the pid is reused, after a reboot, and in a copy of the data directory. Empty without a process."""
+    if (process := identify(pid)) is None:
+        return ""
+    return f"{boot_id()} {process.start_ticks} {layout.root.resolve()}"
+
+
+def started_now(pid: int, layout: Layout, restarts: int) -> ComponentState:
+    return ComponentState(pid, time.time(), restarts, _identity(pid, layout))
+
+
+def write_state(layout: Layout, component: str, state: ComponentState) -> None:
+    replace_file(layout.state(component), json.dumps(asdict(state)).encode())
+
+
+def read_state(layout: Layout, component: str) -> ComponentState | None:
+    try:
+        found = json.loads(layout.state(component).read_text())
+        return ComponentState(
+            int(found["pid"]), float(found["started"]), int(found["restarts"]), found.get("identity", "")
+        )
+    except (OSError, ValueError, KeyError, TypeError):
+        return None
+
+
+def recorded_components(layout: Layout) -> list[str]:
+    """The components that have a state, perhaps from an earlier start."""
+    return [path.stem for path in layout.state("any").parent.glob("*.json")]
+
+
+def is_component(state: ComponentState, layout: Layout) -> bool:
+    """Whether the process is still one that we started, not another one with the same pid."""
+    if state.identity:
+        return state.identity == _identity(state.pid, layout)
+    try:  # releases up to d4ccf4ad
+        command = Path(f"/proc/{state.pid}/cmdline").read_bytes().split(b"\0")
+    except OSError:
+        return False
+    return b"kajitori" in command and os.fsencode(layout.root) in command
+
+
+def end_orphans(layout: Layout) -> None:
+    """End the processes that a killed supervisor left running; returns when they have ended."""
+    states = (read_state(layout, name) for name in recorded_components(layout))
+    pids = [state.pid for state in states if state is not None and is_component(state, layout)]
+    if pids:
+        asyncio.run(_end(pids))
+
+
+async def _end(pids: Iterable[int]) -> None:
+    await asyncio.gather(*(end_process(pid, STOP_LIMIT_S) for pid in pids))
+
+
+async def process_end(pid: int, limit_s: float) -> bool:
+    """Wait for the end of a process, which need not be a child. Returns whether it has ended within the limit."""
+    return await signal_until_exit(pid, (0,), limit_s)
+
+
+async def end_process(pid: int, limit_s: float, *, kill: bool = True) -> bool:
+    """Send SIGTERM, and after the limit SIGKILL. Returns whether the process has ended."""
+    return await signal_until_exit(pid, (signals.SIGTERM, signals.SIGKILL) if kill else (signals.SIGTERM,), limit_s)

@@ -1,0 +1,114 @@
+"""Configurations of a node's components, from the layout: the processes that run and remove them need equal values."""
+
+from ipaddress import ip_network
+
+from kajitori.cluster.credentials.prepare import kubelet_serving
+from kajitori.cluster.datadir.cluster_network import cluster_network
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.sandbox import this_sandbox
+from kajitori.cluster.host.component_ports import (
+    CONTROLLERS_PORT,
+    KUBELET_PORT,
+    PROXY_HEALTH_PORT,
+    PROXY_METRICS_PORT,
+    SCHEDULER_PORT,
+)
+from kajitori.cluster.host.doctor import CNI_FOLDERS, cni_folder
+from kajitori.cluster.nodes.daemons import containerd_config, ingress_directory
+from kajitori.cluster.nodes.proxy_settings import read_settings
+from kajitori.kit.clock import Clock
+from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.plugins.paths import STANDARD_ROOT
+from kajitori.kubelet.pods.log_links import SYSTEM_LOGS
+from kajitori.kubelet.runtime.containerd_config import CDI_DIR
+from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
+from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
+from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.gateway.addresses import Pool
+from kajitori.network.gateway.controller import GatewayConfig
+from kajitori.network.ingress.controller import IngressConfig
+from kajitori.network.kernel.sysctl_record import RECORD
+from kajitori.network.podnet.cni import PodNetworkConfig
+
+
+def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletConfig:
+    stem, is_first = kubelet_serving(layout, node), record.number_of(node) == 1
+    return KubeletConfig(
+        node_name=node,
+        node_ips=record.node_addresses(node),
+        root_dir=layout.node(node).root / "kubelet",
+        containerd=containerd_config(layout, node, has_pod_network=record.has_pod_network),
+        serving_certificate=stem.with_name(f"{stem.name}.crt"),
+        serving_key=stem.with_name(f"{stem.name}.key"),
+        client_ca=layout.pki / "ca.crt",
+        listen_address=record.node_address(node),
+        cluster_dns=(cluster_network(record).dns_ip,),
+        cluster_domain=record.cluster_domain,
+        system_logs=SYSTEM_LOGS if is_first else layout.node(node).root / "log",
+        root_links=STANDARD_ROOT if is_first else None,
+        cdi_dir=CDI_DIR if is_first else layout.node(node).runtime / "cdi",
+        cni_dir=layout.sandbox.cni if this_sandbox() else None,
+    )
+
+
+def pod_network_config(layout: Layout, record: ClusterRecord, node: str) -> PodNetworkConfig:
+    paths = layout.node(node)
+    return PodNetworkConfig(
+        node,
+        conf_dir=paths.root / "cni",
+        ipam_dir=paths.root / "ipam",
+        plugins=cni_folder() or CNI_FOLDERS[0],
+        network=cluster_network(record),
+        tracking=read_settings(record.proxy).tracking,
+        sysctl_record=RECORD if record.number_of(node) == 1 else None,
+    )
+
+
+def _own_ports(record: ClusterRecord) -> dict[int, str]:
+    """The ports of this cluster's components, which listen on them sooner or later."""
+    names = {} if "dns" in record.disable else dict.fromkeys((53, DNS_METRICS_PORT), "the DNS server")
+    return names | {
+        record.port: "the API server",
+        KUBELET_PORT: "the kubelet",
+        CONTROLLERS_PORT: "the controller manager",
+        SCHEDULER_PORT: "the scheduler",
+        PROXY_HEALTH_PORT: "the Service proxy",
+        PROXY_METRICS_PORT: "the Service proxy",
+        ENVOY_METRICS_PORT: "Envoy's metrics",
+    }
+
+
+def _ingress_ports(record: ClusterRecord) -> ListenConfig:
+    return ListenConfig(record.listen_addresses, record.http_port, record.https_port)
+
+
+def ingress_config(layout: Layout, record: ClusterRecord, node: str) -> IngressConfig:
+    return IngressConfig(
+        ingress_directory(layout, node),
+        _ingress_ports(record),
+        reserved=_own_ports(record),
+        # The first machine reports where Ingresses are served; several writers would contradict one another.
+        status_addresses=() if record.role.has_joined else record.node_addresses(node),
+        is_outside=True,
+        node_name=node,
+        cluster_domain=record.cluster_domain,
+        reads_all_certificates=not record.role.has_joined,
+    )
+
+
+def gateway_config(record: ClusterRecord, node: str) -> GatewayConfig:
+    """Gateways get addresses of the node network, which leads to the machine that began the cluster."""
+    network = cluster_network(record)
+    if record.role.has_joined:
+        return GatewayConfig((), network.bridge, _ingress_ports(record), node)
+    nodes = frozenset(address for number in record.node_numbers for address in network.node_ips(number))
+    pools = tuple(Pool(ip_network(cidr), nodes) for cidr in network.node_cidrs)
+    return GatewayConfig(pools, network.bridge, _ingress_ports(record), node)
+
+
+def envoy(layout: Layout, record: ClusterRecord, node: str, clock: Clock) -> Envoy:
+    """The Envoy of a node's Ingress, for finding or stopping it."""
+    ingress = ingress_config(layout, record, node)
+    return Envoy(EnvoyConfig(ingress.directory, ingress.listen, node_name=node), clock)

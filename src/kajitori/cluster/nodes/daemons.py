@@ -1,0 +1,38 @@
+"""Locates a node's containerd and Envoy, which outlive its agent, without importing the kubelet or the Ingress."""
+
+from pathlib import Path
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.sandbox import has_cgroups, this_sandbox
+from kajitori.cluster.host.doctor import CNI_FOLDERS, cni_folder
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
+from kajitori.network.envoy.process.pid_record import read_record
+
+STANDARD_CNI_CONFIG, STANDARD_CNI_BIN = Path("/etc/cni/net.d"), Path("/opt/cni/bin")
+"""Where the installers of CNI plugins put their files."""
+
+
+def plugin_directories(layout: Layout) -> tuple[Path, Path]:
+    """The configuration and the programs of another CNI plugin. A sandbox has its own."""
+    own = layout.sandbox.cni
+    return (own / "net.d", own / "bin") if this_sandbox() else (STANDARD_CNI_CONFIG, STANDARD_CNI_BIN)
+
+
+def containerd_config(layout: Layout, node: str, *, has_pod_network: bool = True) -> ContainerdConfig:
+    paths, (configuration, programs) = layout.node(node), plugin_directories(layout)
+    return ContainerdConfig(
+        root=paths.root / "containerd",
+        state=paths.runtime,
+        cni_conf_dir=paths.root / "cni" if has_pod_network else configuration,
+        cni_bin_dir=(cni_folder() or CNI_FOLDERS[0]) if has_pod_network else programs,
+        has_cgroups=has_cgroups(),
+    )
+
+
+def ingress_directory(layout: Layout, node: str) -> Path:
+    return layout.node(node).root / "ingress"
+
+
+def envoy_runs(layout: Layout, node: str) -> bool:
+    """Whether an Envoy that an earlier agent started is still running."""
+    return bool(read_record(ingress_directory(layout, node))[0])

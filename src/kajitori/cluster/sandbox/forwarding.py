@@ -1,0 +1,84 @@
+"""Forwards ports of the host's loopback into the sandbox, and lists them in the data directory."""
+
+import asyncio
+import json
+import socket
+from collections.abc import Collection, Sequence
+from concurrent.futures import Executor
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from kajitori.cluster.datadir.sandbox import Forward
+from kajitori.cluster.sandbox.ports import KINDS, Wanted, bind_loopback
+from kajitori.cluster.sandbox.relay import connected, relay_tcp, relay_udp
+from kajitori.kit.files import replace_file
+
+FORWARDS_MAX = 1024
+"""The limit for one group. Further ports are reported as failures."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Open:
+    forward: Forward
+    listeners: list[socket.socket]
+    tasks: list[asyncio.Task[None]]
+
+    def serves(self, wanted: Wanted) -> bool:
+        own = self.forward
+        if not wanted.fallback and own.host_port != wanted.preferred:
+            return False
+        return (own.address, own.port) == (wanted.address, wanted.port or own.host_port)
+
+    async def close(self) -> None:
+        for task in self.tasks:
+            task.cancel()
+        await asyncio.wait(self.tasks)
+        for listener in self.listeners:
+            listener.close()
+
+
+class Forwarder:
+    """`host` runs functions in the host's network namespace."""
+
+    def __init__(self, host: Executor, listing: Path) -> None:
+        self._host, self._listing = host, listing
+        self._groups: dict[str, dict[tuple[str, str], _Open]] = {}
+        self._turn = asyncio.Lock()
+
+    async def replace(
+        self, group: str, wanted: Sequence[Wanted], avoid: Collection[int] = ()
+    ) -> tuple[list[Forward], list[tuple[Wanted, str]]]:
+        """Make `wanted` the group's forwards; unchanged ones keep their ports and connections. Returns them, and the
+        others with their reasons. Raises OSError."""
+        async with self._turn:
+            present = self._groups.setdefault(group, {})
+            by_key = {(each.name, each.protocol): each for each in wanted}
+            for key in [key for key, own in present.items() if key not in by_key or not own.serves(by_key[key])]:
+                await present.pop(key).close()
+            failures = []
+            for key, each in by_key.items():
+                if key in present:
+                    continue
+                try:
+                    if len(present) >= FORWARDS_MAX:
+                        raise OSError(f"a cluster forwards at most {FORWARDS_MAX} ports")
+                    present[key] = await self._open(each, avoid)
+                except OSError as error:
+                    failures.append((each, error.strerror or str(error)))
+            listed = [asdict(own.forward) for each in self._groups.values() for own in each.values()]
+            replace_file(self._listing, json.dumps(listed).encode())
+            return [own.forward for own in present.values()], failures
+
+    async def _open(self, wanted: Wanted, avoid: Collection[int]) -> _Open:
+        listeners = await asyncio.get_running_loop().run_in_executor(self._host, bind_loopback, wanted, avoid)
+        host_port = listeners[0].getsockname()[1]
+        forward = Forward(wanted.name, wanted.protocol, host_port, wanted.address, wanted.port or host_port)
+
+        async def connect(_client: object = None) -> socket.socket:
+            family = socket.AF_INET6 if ":" in forward.address else socket.AF_INET
+            return await connected(socket.socket(family, KINDS[forward.protocol]), forward.address, forward.port)
+
+        relays = (
+            relay_tcp(each, connect) if wanted.protocol == "TCP" else relay_udp(each, connect) for each in listeners
+        )
+        return _Open(forward, listeners, [asyncio.create_task(relay) for relay in relays])

@@ -1,0 +1,97 @@
+"""Starts the sandbox of a data directory, and waits for its end."""
+
+import fcntl
+import os
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host.service_unit import BOOTED
+from kajitori.cluster.sandbox.control import connect
+from kajitori.cluster.sandbox.requirements import reject_missing
+from kajitori.kit.errors import CommandError
+from kajitori.kit.interpreter import module_command
+
+LIMIT_S = 120.0
+_POLL_S = 0.02
+_SCOPE = ("--scope", "--quiet", "--collect", "--property=Delegate=yes", "--property=TasksMax=infinity")
+
+
+def connect_or_start(layout: Layout, clusters: Path, *, owner: int = 0) -> socket.socket:
+    """With `owner`, the sandbox ends with that process, and deletes the data directory. Raises CommandError."""
+    files, deadline_s = layout.sandbox, time.monotonic() + LIMIT_S
+    while (connection := connect(files)) is None:
+        with files.lock.open("ab+") as lock:
+            if _is_taken(lock.fileno()):
+                time.sleep(_POLL_S)  # it is starting or ending
+            else:
+                _start(layout, clusters, lock.fileno(), owner)
+        if time.monotonic() > deadline_s:
+            raise CommandError(f"the sandbox of {layout.root} does not respond: see {files.log}")
+    return connection
+
+
+def _is_taken(lock: int) -> bool:
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    return False
+
+
+def wait_for_end(lock: int) -> bool:
+    """Returns whether the sandbox with this lock file has ended and cleaned up within the limit."""
+    deadline_s = time.monotonic() + LIMIT_S
+    while _is_taken(lock):
+        if time.monotonic() > deadline_s:
+            return False
+        time.sleep(_POLL_S)
+    return True
+
+
+def _start(layout: Layout, clusters: Path, lock: int, owner: int) -> None:
+    """The sandbox holds the lock as its standard input, because RootlessKit passes on no other descriptors."""
+    reject_missing()
+    files, scope = layout.sandbox, _scope()
+    for left in (files.socket, files.ports, files.first_process):
+        left.unlink(missing_ok=True)
+    options = [f"--owner={owner}"] * bool(owner) + ["--no-cgroups"] * (BOOTED.is_dir() and not scope)
+    command = [
+        *scope,
+        *(("rootlesskit", "--propagation=rslave") if os.geteuid() else ()),
+        *module_command("kajitori.cluster.sandbox", str(layout.root), str(clusters), *options),
+    ]
+    environment = os.environ | {"PATH": f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"}
+    reader, writer = os.pipe()
+    with files.log.open("wb") as log, os.fdopen(reader, "rb") as output:
+        try:  # the shell leaves no child behind that this process would have to reap
+            detached = ("sh", "-c", 'exec 3<&0; "$@" <&3 3<&- &', "sh", *command)
+            subprocess.run(detached, stdin=lock, stdout=writer, stderr=log, env=environment, start_new_session=True)
+        finally:
+            os.close(writer)
+        is_ready = b"ready\n" in output
+    if not is_ready:
+        said = "; ".join(files.log.read_text(errors="replace").splitlines()[-3:]) if files.log.exists() else ""
+        raise CommandError(f"the cluster's namespaces cannot be created ({said}): see `kajitori doctor`")
+
+
+def _scope() -> tuple[str, ...]:
+    """The command prefix for a delegated cgroup from systemd; empty if it grants none."""
+    command = ("systemd-run", *(("--user",) if os.geteuid() else ()), *_SCOPE, "--")
+    works = BOOTED.is_dir() and not subprocess.run((*command, "true"), capture_output=True).returncode
+    return command if works else ()
+
+
+def missing_cgroups() -> str:
+    """Why a sandbox that is started now could not enforce limits; "" if it could."""
+    from kajitori.cluster.sandbox import cgroups
+
+    if not BOOTED.is_dir():
+        return cgroups.parents(Path("/proc/self/cgroup").read_text()).missing
+    if not (scope := _scope()):
+        return cgroups.NOT_DELEGATED.missing
+    show = 'cat "/sys/fs/cgroup$(sed -n s/^0:://p /proc/self/cgroup)/cgroup.controllers"'
+    done = subprocess.run((*scope, "sh"), input=show, capture_output=True, text=True)
+    return cgroups.NOT_DELEGATED.missing if done.returncode else cgroups.missing_controllers(done.stdout)

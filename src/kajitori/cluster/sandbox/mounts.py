@@ -1,0 +1,91 @@
+"""The file system of a sandbox: the host's, except for the directories in which nodes and containerd keep state."""
+
+import os
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES
+from kajitori.kit.mounts import MS_BIND, MS_MOVE, MS_REC, MS_SHARED, mount
+from kajitori.kubelet.cgroups.files import CGROUP_ROOT
+
+HOST = Path("/run/host")
+"""The host's originals of the replaced directories. Links to the others let relative symbolic links resolve."""
+_DRAFT = Path("/dev/shm")  # noqa: S108
+MS_SLAVE = 1 << 19
+_SHARED_IN_RUN = ("user", "media", "buildkit", "docker.sock")
+"""Everything else stays hidden, above all systemd and D-Bus: the cluster must not manage the host's units."""
+_SHOWN: Mapping[str, Callable[[str], bool]] = {
+    "/etc": lambda name: name not in ("resolv.conf", "cni"),
+    "/var/lib": lambda name: name not in ("kubelet", "cni", "containerd", "kajitori"),
+    "/var/log": lambda name: name not in ("pods", "containers"),
+    "/run": lambda name: name in _SHARED_IN_RUN,
+}
+"""For each private directory, which of the host's entries appear in it."""
+_BELOW_SYS = ("kernel/security", "fs/selinux", "fs/bpf")
+
+
+def isolate(layout: Layout, cgroups: Mapping[Path, Path], resolv_conf: str, *, is_root: bool) -> None:
+    """Call this in new mount, network and cgroup namespaces. `cgroups` is `Cgroups.own`. Raises OSError."""
+    _keep_originals()
+    for directory in PRIVATE_DIRECTORIES:
+        _replace(Path(directory), _SHOWN[directory], layout.root)
+    for name in ("net.d", "bin"):
+        (layout.sandbox.cni / name).mkdir(parents=True, exist_ok=True)
+    Path("/etc/cni").symlink_to(layout.sandbox.cni)
+    Path("/etc/resolv.conf").write_text(resolv_conf)
+    _replace_sys(cgroups, is_root=is_root)
+    mount("none", Path("/"), flags=MS_SHARED | MS_REC)
+
+
+def _original(path: Path) -> Path:
+    return HOST / path.relative_to("/")
+
+
+def _bind(source: Path | str, target: Path) -> None:
+    target.mkdir(parents=True, exist_ok=True)
+    mount(str(source), target, flags=MS_BIND | MS_REC)
+
+
+def _keep_originals() -> None:
+    """The new /run is filled at another place: a bind mount of the covered one would include its cover."""
+    draft = _DRAFT / HOST.name
+    mount("tmpfs", _DRAFT, "tmpfs", "mode=755")
+    for directory in (*PRIVATE_DIRECTORIES, "/sys"):
+        _bind(directory, draft / directory.lstrip("/"))
+    for parent in (Path("/"), Path("/var")):
+        for entry in parent.iterdir():
+            if not (link := draft / entry.relative_to("/")).exists():
+                link.symlink_to(entry)
+    mount(str(_DRAFT), HOST.parent, flags=MS_MOVE)
+
+
+def _replace(directory: Path, is_shown: Callable[[str], bool], data_dir: Path) -> None:
+    if directory != HOST.parent:
+        mount("tmpfs", directory, "tmpfs", "mode=755")
+    for entry in _original(directory).iterdir():
+        own = directory / entry.name
+        if data_dir.is_relative_to(own):  # its path must be the same after links are resolved
+            _bind(entry, own)
+        elif is_shown(entry.name):
+            own.symlink_to(entry.readlink() if entry.is_symlink() else entry)
+
+
+def _replace_sys(cgroups: Mapping[Path, Path], *, is_root: bool) -> None:
+    """A new sysfs shows the sandbox's network interfaces."""
+    mount("sysfs", Path("/sys"), "sysfs")
+    for name in _BELOW_SYS if is_root else ():
+        if os.path.ismount(_original(Path("/sys", name))):
+            _bind(_original(Path("/sys", name)), Path("/sys", name))
+    if not cgroups:
+        _bind(_original(CGROUP_ROOT), CGROUP_ROOT)
+    elif CGROUP_ROOT in cgroups:
+        _bind(_original(cgroups[CGROUP_ROOT]), CGROUP_ROOT)
+    else:
+        mount("tmpfs", CGROUP_ROOT, "tmpfs", "mode=755")
+        for entry in _original(CGROUP_ROOT).iterdir():
+            point = CGROUP_ROOT / entry.name
+            if entry.is_symlink():
+                point.symlink_to(entry.readlink())
+            else:
+                _bind(_original(cgroups.get(point, point)), point)

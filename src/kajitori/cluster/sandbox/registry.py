@@ -1,0 +1,53 @@
+"""The directory of a user's named clusters. Sandboxes with a data directory elsewhere have a symbolic link in it."""
+
+from contextlib import suppress
+from pathlib import Path
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.kit.errors import CommandError
+
+
+def registered(clusters: Path) -> dict[Path, str]:
+    """The data directories, each with its cluster's name or ""."""
+    found: dict[Path, str] = {}
+    with suppress(FileNotFoundError):
+        for entry in sorted(clusters.iterdir()):  # the hidden links come first, so a name replaces ""
+            with suppress(OSError):
+                if entry.is_dir():
+                    found[entry.resolve()] = "" if entry.name.startswith(".") else entry.name
+    return found
+
+
+def is_named(data_dir: Path) -> bool:
+    """Whether this user's cluster has a name, or will have one when it is created."""
+    clusters = clusters_dir()
+    return data_dir.parent == clusters or bool(registered(clusters).get(data_dir))
+
+
+def register(clusters: Path, data_dir: Path, name: str = "") -> None:
+    """Raises CommandError if the name is taken, and OSError."""
+    known = registered(clusters)
+    if data_dir in known and name in ("", known[data_dir]):
+        return
+    link = clusters / (name or f".{Layout(data_dir).runtime.name}")
+    if link.resolve() == data_dir:
+        return
+    if link.exists():
+        raise CommandError(f"the cluster {name} already exists in {link.resolve()}: choose another name")
+    link.unlink(missing_ok=True)
+    while not link.is_symlink():
+        clusters.mkdir(mode=0o700, parents=True, exist_ok=True)
+        try:
+            link.symlink_to(data_dir)
+        except FileNotFoundError:
+            if clusters.exists():  # otherwise, the end of the last other cluster has just removed it
+                raise
+
+
+def unregister(clusters: Path, data_dir: Path) -> None:
+    with suppress(OSError):
+        for entry in clusters.iterdir():
+            if entry.is_symlink() and entry.readlink() == data_dir:
+                entry.unlink()
+        clusters.rmdir()  # if it is empty

@@ -1,0 +1,163 @@
+"""The supervisor's program.
+
+Its own code uses only the standard library; it imports other packages only to share them with the components that it
+forks. It reports its progress to the `up` that started it, as its components report to it; in the
+foreground it reports to the terminal. SIGTERM ends it and all components.
+"""
+
+import argparse
+import asyncio
+import contextlib
+import json
+import logging
+import os
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+from kajitori.cluster.datadir.failure import one_line
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import lock_data_dir, lock_host
+from kajitori.cluster.datadir.record import ClusterRecord, require_record
+from kajitori.cluster.host.open_files import open_as_many_files_as_allowed
+from kajitori.cluster.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Component, ComponentState, components_of
+from kajitori.cluster.supervisor.first_start import import_shared
+from kajitori.cluster.supervisor.progress import (
+    Event,
+    PipeReporter,
+    Reporter,
+    ServiceReporter,
+    SilentReporter,
+    TerminalReporter,
+)
+from kajitori.cluster.supervisor.supervise import StartLimits, Supervisor
+from kajitori.cluster.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping
+from kajitori.kit import log
+from kajitori.kit.errors import CommandError
+from kajitori.kit.files import replace_file
+from kajitori.kit.interpreter import module_command
+from kajitori.kit.system import signals
+from kajitori.kit.system.children import inherited_pipe
+
+STOP_SIGNALS = (signals.SIGTERM, signals.SIGINT, signals.SIGHUP)
+OOM_SCORE_ADJ = -997
+"""The same value as for the control plane of kubeadm, which follows from the priority of its pods."""
+
+logger = logging.getLogger("kajitori.supervisor")
+
+
+async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) -> None:
+    def follow() -> None:
+        try:
+            supervisor.follow(require_record(layout))
+        except CommandError as error:
+            logger.error("cannot reload the cluster configuration: %s", error)
+
+    stops: dict[int, Callable[[], None]] = dict.fromkeys(
+        (*STOP_SIGNALS, *([STOP_SCOPE] if detached else [])), supervisor.stop
+    )
+    handlers: dict[int, Callable[[], None]] = {
+        **stops,
+        READ_AGAIN: follow,
+        RENEW_NOW: supervisor.certificates.check_now,
+    }
+    signals.on_signal(handlers, lambda number: handlers[number]())
+    signals.unblock_all()  # release d4ccf4ad hands over with its signals blocked
+    await supervisor.run()
+
+
+def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
+    if service:
+        return ServiceReporter(os.environ.pop("NOTIFY_SOCKET", ""))
+    if foreground:
+        return TerminalReporter(layout, f"   logs: {layout.logs}   stop: Ctrl-C")
+    variable = os.environ.pop(NOTIFY, "")
+    return PipeReporter(inherited_pipe(variable)) if variable else SilentReporter()
+
+
+def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tuple[Supervisor, list[int]]:
+    """Take the locks and fork the components. Returns the locks too. Raises SystemExit in each fork."""
+    if not (options.foreground or options.service):
+        enter_own_scope(layout.root)
+    record = require_record(layout)
+    log.set_level(record.log_level)
+    import_shared()
+    locks = [lock_data_dir(layout), *([lock_host(layout)] if record.nodes else [])]
+    replace_file(layout.supervisor_pid, str(os.getpid()).encode())
+    if options.foreground:
+        replace_file(layout.foreground_pid, str(os.getpid()).encode())
+    else:
+        layout.foreground_pid.unlink(missing_ok=True)
+    awaited = {component.name for component in components_of(record)} if options.wait else {"apiserver", "etcd"}
+    supervisor = Supervisor(layout, record, report, StartLimits(frozenset(awaited)))
+    supervisor.fork_components()
+    return supervisor, locks
+
+
+def _take_over(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor, list[int]]:
+    """Only for release d4ccf4ad, whose idle supervisor unloads its code and later calls `main` of whichever release is
+    installed. `notes` are `PIDS NETLINK_SOCKET RENEWED_S DUE_S JSON`. The record may be meant for the next start."""
+    _, netlink, _, _, text = notes.split(" ", 4)
+    os.close(int(netlink))
+    state = json.loads(text)
+    log.set_level(state["kept"]["log_level"])
+    supervisor = Supervisor(layout, ClusterRecord(), report, StartLimits(frozenset()))
+    running = {
+        Component(name, tuple(words)): ComponentState(*process) for name, words, process in state["supervisor"]["parts"]
+    }
+    supervisor.adopt(running, state["supervisor"]["stop_limit_s"])
+    return supervisor, state["kept"]["locks"]
+
+
+def _run(supervisor: Supervisor, locks: list[int], layout: Layout, options: argparse.Namespace) -> str:
+    """Run the cluster. Returns the reason why it did not start; empty when it ran until it was asked to stop."""
+    try:
+        asyncio.run(_supervise(supervisor, layout, detached=not (options.foreground or options.service)))
+    finally:
+        layout.supervisor_pid.unlink(missing_ok=True)
+        layout.foreground_pid.unlink(missing_ok=True)
+        for lock in locks:
+            os.close(lock)
+    has_nodes = len(locks) > 1  # the second lock is the host's
+    if has_nodes and machine_is_stopping():
+        subprocess.run(module_command("kajitori.cluster.nodes.power_off", str(layout.root)), check=False)
+    elif options.foreground or (supervisor.failure and not (options.adopting or options.service)):
+        # Stop what would otherwise keep running without a supervisor: containers, their containerd, Envoy.
+        subprocess.run(module_command("kajitori", "down", "--data-dir", str(layout.root)), check=False)
+    return supervisor.failure
+
+
+def _outlive_pods() -> None:
+    """Make the kernel kill pods before components, which inherit this value, when memory runs out. Only root may do
+    so."""
+    with contextlib.suppress(OSError):
+        Path("/proc/self/oom_score_adj").write_text(str(OOM_SCORE_ADJ))
+
+
+def main(notes: str = "") -> None:
+    """See `_take_over` for `notes`."""
+    parser = argparse.ArgumentParser(prog="kajitori.cluster.supervisor")
+    parser.add_argument("data_dir", type=Path)
+    parser.add_argument("--foreground", action="store_true", help="report to the terminal; stop the containers too")
+    parser.add_argument("--service", action="store_true", help="report to systemd; containers outlive this process")
+    parser.add_argument("--wait", action="store_true", help="fail when not every component becomes ready")
+    parser.add_argument("--adopting", action="store_true", help="containers ran before, so a failed start leaves them")
+    options = parser.parse_args()
+    layout = Layout(options.data_dir)
+    _outlive_pods()
+    open_as_many_files_as_allowed()
+    report = _reporter(layout, foreground=options.foreground, service=options.service)
+    try:
+        try:
+            log.configure(file=layout.log("supervisor"))
+        except OSError:
+            if not notes:  # a running cluster continues without its log
+                raise
+        supervisor, locks = _take_over(layout, report, notes) if notes else _start(layout, report, options)
+        failure = _run(supervisor, locks, layout, options)
+    except (CommandError, OSError) as error:
+        failure = str(error) if isinstance(error, CommandError) else one_line(error)
+    if failure:
+        report(Event.FAILED, failure)
+    sys.exit(1 if failure else 0)

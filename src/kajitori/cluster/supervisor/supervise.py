@@ -1,0 +1,274 @@
+"""Starts the processes of a cluster, restarts those that end, and ends them all on request.
+
+A component reports that it is ready by writing a line to the descriptor named in KAJITORI_NOTIFY_FD.
+"""
+
+import asyncio
+import contextlib
+import logging
+import signal
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from kajitori.cluster.datadir.failure import last_words, one_line
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.host.processes import (
+    Component,
+    ComponentState,
+    command_of,
+    components_of,
+    started_now,
+    stop_limit_s,
+    write_state,
+)
+from kajitori.cluster.supervisor.first_start import Started, fork_components, start_component
+from kajitori.cluster.supervisor.forking import Child, execute_command
+from kajitori.cluster.supervisor.progress import Event, Reporter
+from kajitori.cluster.supervisor.renewal_schedule import RenewalScheduler, renew_in_process
+from kajitori.kit.backoff import Backoff
+from kajitori.kit.clock import SystemClock
+from kajitori.kit.system import signals
+from kajitori.kit.system.children import Process, exit_code_of, reading
+
+NOTE_AGAIN_S = 5.0
+BETWEEN_COMPONENTS_S = 10.0
+STABLE_AFTER_S = 10.0
+"""A component that ran this long is restarted at once when it ends."""
+
+logger = logging.getLogger("kajitori.supervisor")
+
+
+@dataclass(frozen=True, slots=True)
+class StartLimits:
+    """Limits after which the start of a cluster counts as failed. Other components are restarted forever."""
+
+    components: frozenset[str]
+    """The components that must become ready."""
+    ready_within_s: float = 240.0
+    """After this time `up` reports a failure, but the components continue to start: the machine may just be slow."""
+    deaths_max: int = 5
+    """The number of times that a component may end without ever having been ready."""
+
+
+class Supervisor:
+    """Keeps all components running until `stop`, or until the start has failed. `follow` changes the set of
+    components."""
+
+    def __init__(self, layout: Layout, record: ClusterRecord, report: Reporter, limits: StartLimits) -> None:
+        self._layout = layout
+        self._components = components_of(record)
+        self._forked: dict[str, Started] = {}
+        self._kept: dict[str, asyncio.Task[None]] = {}
+        self._leaving: dict[str, asyncio.Event] = {}
+        """An event for each component, set when it is to end."""
+        self._stop_limit_s = stop_limit_s(record)
+        self._report = report
+        self._limits = limits
+        self._ended = asyncio.Event()
+        """Set when no component is left."""
+        self._fault: BaseException | None = None
+        self._states: dict[str, ComponentState] = {}
+        self._adopted: dict[str, ComponentState] = {}
+        self._stopping = False
+        self._ready: set[str] = set()
+        self._backoff = Backoff(initial_s=0.5, max_s=10.0)
+        clock = SystemClock()
+        self.certificates = RenewalScheduler(clock, lambda: renew_in_process(layout, clock, self._restart))
+        self.failure = ""
+        """The reason why the cluster did not start."""
+
+    @property
+    def components(self) -> tuple[str, ...]:
+        """The components that are kept running now, or are just ending."""
+        return tuple(sorted(self._kept))
+
+    def fork_components(self) -> None:
+        """Start the components as forks, before there is an event loop; `run` takes them over. Without this call, and
+        for every restart, they are executed. Raises SystemExit in each fork."""
+        self._forked = fork_components(
+            {component.name: command_of(component, self._layout) for component in self._components}, self._layout
+        )
+
+    def adopt(self, running: Mapping[Component, ComponentState], limit_s: float) -> None:
+        """Keep these child processes instead of the record's components. Only for release d4ccf4ad; before `run`."""
+        self._components, self._stop_limit_s = tuple(running), limit_s
+        self._adopted = {component.name: state for component, state in running.items()}
+        self._ready = set(self._adopted)
+
+    def stop(self) -> None:
+        self._stopping = True
+        for leaving in self._leaving.values():
+            leaving.set()
+
+    def follow(self, record: ClusterRecord) -> None:
+        """Start the components that are new in the record, and end those that it no longer has. All others continue."""
+        if self._stopping:
+            return
+        self._components = components_of(record)
+        names = {component.name for component in self._components}
+        for name in self._leaving.keys() - names:
+            logger.info("%s is no longer part of the cluster", name)
+            self._leaving[name].set()
+        for component in self._components:
+            if component.name not in self._kept or self._leaving[component.name].is_set():
+                self._begin(component)
+
+    def _begin(self, component: Component) -> None:
+        before, leaving = self._kept.get(component.name), asyncio.Event()
+        if self._stopping:
+            leaving.set()
+
+        async def keep() -> None:
+            if before is not None:
+                await asyncio.wait({before})
+            await self._keep(component, leaving)
+            self._ready.discard(component.name)
+            if not self._stopping:
+                with contextlib.suppress(OSError):
+                    self._layout.state(component.name).unlink(missing_ok=True)
+
+        self._leaving[component.name] = leaving
+        self._kept[component.name] = asyncio.ensure_future(keep())
+        self._kept[component.name].add_done_callback(lambda task: self._forget(component.name, task))
+
+    def _forget(self, name: str, task: asyncio.Task[None]) -> None:
+        if self._kept.get(name) is task:
+            del self._kept[name], self._leaving[name]
+        if not task.cancelled() and (error := task.exception()):
+            self._fault = self._fault or error
+            self.stop()
+        if not self._kept:
+            self._ended.set()
+
+    async def run(self) -> None:
+        """Run the components; returns when all have ended after `stop`."""
+        limit = asyncio.get_running_loop().call_later(self._limits.ready_within_s, self._check_ready)
+        renewing = asyncio.ensure_future(self.certificates.run())
+        try:
+            for component in self._components:
+                self._begin(component)
+            await self._ended.wait()
+            if self._fault is not None:
+                raise self._fault
+        finally:
+            limit.cancel()
+            renewing.cancel()
+            await asyncio.wait({renewing})
+
+    async def _restart(self, name: str) -> None:
+        """End a component, which is then started again, and give it time: components must not all be away at once."""
+        if (state := self._states.get(name)) is not None and name in self._kept:
+            with contextlib.suppress(ProcessLookupError):
+                signals.send(state.pid, signals.SIGTERM)
+            await asyncio.sleep(BETWEEN_COMPONENTS_S)
+
+    def _check_ready(self) -> None:
+        """Called when the time limit for the whole start has passed."""
+        waiting = sorted({component.name for component in self._components} & self._limits.components - self._ready)
+        if waiting:
+            last = last_words(self._layout.log(waiting[0]))
+            why = f"{', '.join(waiting)} did not become ready within {self._limits.ready_within_s:.0f} s"
+            why += f"; the last line of {self._layout.log(waiting[0])}: {last}" if last else ""
+            logger.warning("%s; still waiting", why)
+            self._report(Event.FAILED, f"{why}; startup continues in the background: see `kajitori status`")
+
+    def _give_up(self, why: str) -> None:
+        self.failure = self.failure or why
+        logger.error("%s; stopping", why)
+        self.stop()
+
+    async def _keep(self, component: Component, leaving: asyncio.Event) -> None:
+        failures, restarts = 0, self._adopted[component.name].restarts if component.name in self._adopted else 0
+        # A process that already runs must be stopped, even if the signal for that came first.
+        while not leaving.is_set() or component.name in self._adopted or component.name in self._forked:
+            started = time.monotonic()
+            why = await self._run_once(component, restarts, leaving)
+            if leaving.is_set():
+                break
+            restarts += 1
+            failures = 1 if time.monotonic() - started > STABLE_AFTER_S else failures + 1
+            delay_s = 0.0 if failures == 1 else self._backoff.delay_s(failures - 1)
+            logger.warning("%s exited (%s); restarting it in %.1f s", component.name, why, delay_s)
+            if component.name not in self._ready:
+                self._check_start(component, why, restarts)
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(leaving.wait(), delay_s)
+
+    def _check_start(self, component: Component, why: str, deaths: int) -> None:
+        """Called when a component has ended that was never ready."""
+        if deaths >= self._limits.deaths_max and component.name in self._limits.components:
+            self._give_up(
+                f"{component.name} exited {deaths} times before it was ready: {why} (log: "
+                f"{self._layout.log(component.name)})"
+            )
+        elif deaths == 1:
+            self._report(Event.ENDED, f"{component.name} exited before it was ready and is being restarted: {why}")
+
+    async def _run_once(self, component: Component, restarts: int, leaving: asyncio.Event) -> str:
+        """Run the component's process once; returns the reason why it ended."""
+        process: Process
+        with contextlib.ExitStack() as watches:
+            if (adopted := self._adopted.pop(component.name, None)) is not None:
+                process, self._states[component.name] = Child(adopted.pid), adopted
+            else:
+                try:
+                    process, reader = self._start(component)
+                except OSError as error:
+                    return f"it could not be started: {one_line(error)}"
+                self._note_state(component, started_now(process.pid, self._layout, restarts))
+                watches.enter_context(reading(reader, lambda _: self._on_notice(component)))
+            exited = watches.enter_context(exit_code_of(process))
+            if not await _ended_before(leaving, exited):
+                process.send_signal(signals.SIGTERM)
+                await asyncio.wait({exited}, timeout=self._stop_limit_s)
+                if not exited.done():
+                    logger.warning("%s did not stop within %.0f s; killing it", component.name, self._stop_limit_s)
+                    process.send_signal(signals.SIGKILL)
+            return self._cause(component, await exited)
+
+    def _cause(self, component: Component, code: int) -> str:
+        if code == -signals.SIGKILL:
+            return "killed by SIGKILL, possibly out of memory"
+        words = last_words(self._layout.errors(component.name))
+        return words or (f"killed by {_signal_name(-code)}" if code < 0 else f"exit code {code}")
+
+    def _start(self, component: Component) -> Started:
+        if component.name in self._forked:
+            return self._forked.pop(component.name)
+        return start_component(component.name, command_of(component, self._layout), self._layout, execute_command)
+
+    def _on_notice(self, component: Component) -> None:
+        if component.name not in self._ready:
+            self._ready.add(component.name)
+            self._report(Event.READY, component.name)
+            if len(self._ready) == len(self._components):
+                self._report(Event.DONE)
+
+    def _note_state(self, component: Component, state: ComponentState) -> None:
+        """Save the state for `status`. A full disk must not end the cluster, so this is tried again later."""
+        self._states[component.name] = state
+        try:
+            write_state(self._layout, component.name, state)
+        except OSError as error:
+            logger.warning("cannot save the state of %s yet: %s", component.name, one_line(error))
+            asyncio.get_running_loop().call_later(NOTE_AGAIN_S, self._note_again, component, state)
+
+    def _note_again(self, component: Component, state: ComponentState) -> None:
+        if self._states.get(component.name) is state and component.name in self._kept:
+            self._note_state(component, state)
+
+
+def _signal_name(number: int) -> str:
+    """Most real-time signals have none."""
+    return next((known.name for known in signal.Signals if known == number), f"signal {number}")
+
+
+async def _ended_before(leaving: asyncio.Event, exited: asyncio.Future[int]) -> bool:
+    reported = asyncio.ensure_future(leaving.wait())
+    waited: set[asyncio.Future[Any]] = {exited, reported}
+    await asyncio.wait(waited, return_when=asyncio.FIRST_COMPLETED)
+    reported.cancel()
+    return exited.done()

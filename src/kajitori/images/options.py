@@ -1,0 +1,18 @@
+"""The options of `image build`."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+
+@dataclass(frozen=True, slots=True)
+class DockerfileOptions:
+    """The options of `image build` that apply only to Dockerfiles."""
+
+    tags: tuple[str, ...] = ()
+    file: Path | None = None
+    build_args: tuple[str, ...] = ()
+    secrets: tuple[str, ...] = ()
+    target: str | None = None
+    no_cache: bool = False
+    platform: str | None = None
+    builder: str = "auto"

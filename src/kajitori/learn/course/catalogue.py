@@ -1,0 +1,64 @@
+"""The built-in lessons, and those of a teacher."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cache
+from pathlib import Path
+
+from kajitori.configuration.section import BadConfiguration, read_file
+from kajitori.kit import encodings
+from kajitori.learn.course import markdown
+from kajitori.learn.course.lesson import Lesson, parse_lesson, read_lesson
+
+BUILT_IN = Path(__file__).with_name("lessons")
+LESSONS_MAX = 100
+_SUFFIXES = (".yaml", ".yml", *markdown.SUFFIXES)
+
+
+@cache
+def built_in() -> tuple[Lesson, ...]:
+    return tuple(parse_lesson(file, file.read_text("utf-8")) for file in sorted(BUILT_IN.glob("*.yaml")))
+
+
+def with_built_in(own: Sequence[Lesson]) -> list[Lesson]:
+    """A lesson with the name of a built-in one takes its place. The others follow."""
+    return list({each.name: each for each in (*built_in(), *own)}.values())
+
+
+def lesson_files(paths: Iterable[Path]) -> Iterator[tuple[Path, bytes]]:
+    """Each file with its content; those of a directory by name. Raises BadConfiguration."""
+    for path in paths:
+        files = sorted(filter(_is_lesson, path.iterdir())) if path.is_dir() else [path]
+        if not files:
+            raise BadConfiguration(f"{path}: has no lessons: their file names must end with {', '.join(_SUFFIXES)}")
+        for file in files:
+            yield file, read_file(file)
+
+
+def _is_lesson(file: Path) -> bool:
+    """macOS leaves hidden `._NAME` files on other systems' disks."""
+    return file.suffix.lower() in _SUFFIXES and file.name[0] != "." and file.name.split(".")[0].upper() != "README"
+
+
+def _decoded(file: Path, content: bytes) -> str:
+    if codec := encodings.detected(content):
+        return encodings.decoded(content, codec)
+    line, reason = encodings.readings(content)
+    raise BadConfiguration(f"{file}: line {line}: {reason}: save it as UTF-8")
+
+
+def read_lessons(files: Iterable[tuple[Path, bytes]], problems: list[str] | None = None) -> list[Lesson]:
+    """Raises BadConfiguration, or with `problems` adds the messages there and leaves those files out."""
+    found: dict[str, Lesson] = {}
+    for file, content in files:
+        try:
+            lesson = read_lesson(file, _decoded(file, content))
+            if other := found.get(lesson.name):
+                raise BadConfiguration(f"{file}: name: {other.file} is also named {lesson.name!r}: rename one of them")
+            if len(found) == LESSONS_MAX:
+                raise BadConfiguration(f"{file}: at most {LESSONS_MAX} lessons can be added")
+            found[lesson.name] = lesson
+        except BadConfiguration as error:
+            if problems is None:
+                raise
+            problems.append(str(error))
+    return list(found.values())

@@ -1,0 +1,214 @@
+"""Reads a lesson from its YAML or Markdown file. `docs/writing-lessons.md` describes the format."""
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from kajitori.api.cel.errors import CompileError
+from kajitori.api.manifests import objects_in
+from kajitori.api.meta import Object
+from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys, yaml_problem
+from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.learn.course.expressions import Expression, Template
+from kajitori.learn.course.markdown import SUFFIXES, YAML_ADVICE, MarkdownLesson
+from kajitori.sim.behaviour import rule_of
+from kajitori.why.explanation import WhyError
+from kajitori.why.http_request import HttpRequest
+
+API_VERSION = "course.kajitori.io/v1"
+LANGUAGES = ("en", "ja")
+PAGES = ("overview", "resources", "history", "why", "etcd")
+BYTES_MAX, STEPS_MAX, CHECKS_MAX = 256 << 10, 30, 10
+_NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,48}[a-z0-9])?").fullmatch
+_FILE_NAME = re.compile(r"\w[\w.-]{0,99}").fullmatch
+
+Text = Mapping[str, str]
+"""Maps a language to the text. A text for all languages has the key ""."""
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    """With `url`, the expression also gets its `responses`. With `is_input`, the learner has to enter its value."""
+
+    text: Text
+    expression: Expression
+    url: str = ""
+    is_input: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Step:
+    texts: Mapping[str, Text]
+    """`title` and `task`, and perhaps `explanation`, `hint` and `outcome`."""
+    checks: tuple[Check, ...]
+    solution: Template
+    remember: Expression | None
+    files: Mapping[str, str]
+    traffic: str
+    load: str
+    scoring: Mapping[str, str]
+    """Python text for the playground: the `start` of a scoring function, and its `solution`. Empty for other steps."""
+
+    def placed_expressions(self) -> Iterator[tuple[str, Expression]]:
+        yield from ((f"checks[{number}]", check.expression) for number, check in enumerate(self.checks))
+        yield from (("solution", each) for each in self.solution.expressions.values())
+        if self.remember:
+            yield "remember", self.remember
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Lesson:
+    name: str
+    title: Text
+    summary: Text
+    steps: tuple[Step, ...]
+    page: str
+    nodes: int
+    etcd: int
+    setup: tuple[Object, ...]
+    pod_rules: tuple[Object, ...]
+    file: Path = field(compare=False)
+
+    @property
+    def namespace(self) -> str:
+        return f"lesson-{self.name}"
+
+
+def read_lesson(file: Path, text: str) -> Lesson:
+    """`file` gives the format, and is named in errors. Raises BadConfiguration."""
+    if len(text.encode()) > BYTES_MAX:
+        raise BadConfiguration(f"{file}: a lesson may have {BYTES_MAX >> 10} KiB: split it")
+    if file.suffix.lower() in SUFFIXES:
+        markdown = MarkdownLesson(file, text)
+        try:
+            return _compiled(_lesson(file, {"apiVersion": API_VERSION, "kind": "Lesson"} | markdown.fields))
+        except BadConfiguration as error:
+            raise markdown.located(error) from None
+    lesson = parse_lesson(file, text)
+    if repeated := repeated_keys(text.encode()):
+        raise BadConfiguration(f"{file}: {repeated[0]}: keep one of them")
+    return _compiled(lesson)
+
+
+def _compiled(lesson: Lesson) -> Lesson:
+    for number, step in enumerate(lesson.steps):
+        with_url = [each.expression for each in step.checks if each.url]
+        for name, expression in step.placed_expressions():
+            place = f"{lesson.file}: steps[{number}].{name}"
+            try:
+                uses = expression.program.uses
+            except CompileError as error:
+                raise BadConfiguration(f"{place}: {expression.source!r}: {str(error).splitlines()[0]}") from None
+            if "responses" in uses and all(each is not expression for each in with_url):
+                raise BadConfiguration(f"{place}: only a check with a `url` can use `responses`")
+            if "remembered" in uses and not any(each.remember for each in lesson.steps[:number]):
+                raise BadConfiguration(f"{place}: `remembered` needs an earlier step with `remember`")
+            if "etcd" in uses and not lesson.etcd:
+                raise BadConfiguration(f"{place}: `etcd` needs `requires: {{etcd: 3}}`")
+    return lesson
+
+
+def parse_lesson(file: Path, text: str) -> Lesson:
+    """A lesson in YAML, without the slow checks of `read_lesson`. Raises BadConfiguration."""
+    try:
+        documents = load_yaml_documents(text)
+    except YamlError as error:
+        raise BadConfiguration(f"{file}: not YAML: {yaml_problem(error)}: {YAML_ADVICE}") from error
+    if len(documents) != 1 or not isinstance(documents[0], dict):
+        raise BadConfiguration(f"{file}: must be one YAML mapping: begin it with `apiVersion: {API_VERSION}`")
+    return _lesson(file, documents[0])
+
+
+def _lesson(file: Path, fields: Object) -> Lesson:
+    group, _, version = API_VERSION.partition("/")
+    top = Section(file, "", fields).of_kind("Lesson", group, [version])
+    top.only("apiVersion", "kind", "name", "title", "summary", "page", "requires", "setup", "pods", "steps")
+    if not _NAME(name := top.text("name", required=True)):
+        rule = "must have 1 to 50 lower-case letters, digits and inner hyphens"
+        raise top.error("name", f"{name!r}: {rule}: write, for example, `name: my-lesson`")
+    steps, requires = tuple(map(_step, top.sections("steps"))), top.section("requires").only("nodes", "etcd")
+    if not 1 <= len(steps) <= STEPS_MAX:
+        raise top.error("steps", f"must have 1 to {STEPS_MAX} steps")
+    for number in ("nodes", "etcd"):
+        if requires.number(number, 1) < 1:
+            raise requires.error(number, "must be 1 or more")
+    return Lesson(
+        name=name,
+        title=_text(top, "title"),
+        summary=_text(top, "summary"),
+        steps=steps,
+        page=top.text("page", "overview", one_of=PAGES),
+        nodes=requires.number("nodes", 1),
+        etcd=requires.number("etcd", 0),
+        setup=tuple(map(_object, top.sections("setup"))),
+        pod_rules=tuple(map(_pod_rule, top.sections("pods"))),
+        file=file,
+    )
+
+
+def _text(section: Section, name: str) -> Text:
+    if not isinstance(section.fields.get(name), dict):
+        return {"": section.text(name, required=True).strip()}
+    languages = section.section(name).only(*LANGUAGES)
+    if not languages.fields:
+        raise section.error(name, f"required: a text, or one under {' or '.join(LANGUAGES)}")
+    return {language: languages.text(language, required=True).strip() for language in languages.fields}
+
+
+def _object(section: Section) -> Object:
+    try:
+        found = list(objects_in(section.fields))
+    except ValueError as error:
+        raise section.error("", str(error)) from None
+    if found != [section.fields] or "namespace" in found[0]["metadata"]:
+        raise section.error("", "must be one object without a namespace: it is created in that of the lesson")
+    return found[0]
+
+
+def _pod_rule(section: Section) -> Object:
+    if section.has("namespace"):
+        raise section.error("namespace", "omit it: a rule applies to the namespace of the lesson")
+    rule_of(section)
+    return section.document()
+
+
+def _step(section: Section) -> Step:
+    optional = ("explanation", "hint", "outcome")
+    section.only("title", "task", *optional, "checks", "solution", "remember", "files", "traffic", "load", "scoring")
+    checks, files = tuple(map(_check, section.sections("checks"))), section.section("files")
+    if not 1 <= len(checks) <= CHECKS_MAX:
+        raise section.error("checks", f"must have 1 to {CHECKS_MAX} checks")
+    for name in files.fields:
+        if not _FILE_NAME(name):
+            raise files.error(name, "a file name may have letters, digits, dots, hyphens and underscores")
+    if (load := section.text("load")) and not _NAME(load):
+        raise section.error("load", f"{load!r}: must be the name of a Service")
+    scoring = section.section("scoring").only("start", "solution")
+    return Step(
+        texts={name: _text(section, name) for name in ("title", "task", *filter(section.has, optional))},
+        checks=checks,
+        solution=Template(section.text("solution").strip()),
+        remember=Expression(section.text("remember")) if section.has("remember") else None,
+        files={name: files.text(name) for name in files.fields},
+        traffic=_url(section, "traffic"),
+        load=load,
+        scoring={name: scoring.text(name, required=True) for name in ("start", "solution") if section.has("scoring")},
+    )
+
+
+def _check(section: Section) -> Check:
+    section.only("text", "expression", "input", "url")
+    if section.has("expression") == section.has("input"):
+        raise section.error(
+            "", "needs either `expression`, which must become true, or `input`, which the learner enters"
+        )
+    source = section.text("input" if section.has("input") else "expression", required=True)
+    return Check(_text(section, "text"), Expression(source), _url(section, "url"), section.has("input"))
+
+
+def _url(section: Section, name: str) -> str:
+    try:
+        return HttpRequest.of(section.text(name)).url if section.has(name) else ""
+    except WhyError as error:
+        raise section.error(name, str(error)) from None

@@ -1,0 +1,231 @@
+"""Finds the objects that a command line names: `pods`, `pod a b`, `pod/a svc/b`, `-l` and `-f`."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from kajitori.api.columns.cells import at
+from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.resource import Resource
+from kajitori.api.selectors.label_query import parse_label_selector
+from kajitori.api.values.go_text import quoted
+from kajitori.api.yaml_documents import YamlError, load_yaml, yaml_error
+from kajitori.learn.shell.kubectl.command import Kubectl, Target
+from kajitori.learn.shell.kubectl.errors import Error, joined, unavailable
+
+_NO_RESOURCE = """You must provide one or more resources by argument or filename.
+Example resource specifications include:
+   '-f rsrc.yaml'
+   '--filename=rsrc.json'
+   '<resource> <name>'
+   '<resource>'"""
+_TYPE_AND_SLASH = (
+    "there is no need to specify a resource type as a separate argument when passing arguments in resource/name form "
+    "(e.g. 'kubectl get resource/<resource_name>' instead of 'kubectl get resource resource/<resource_name>'"
+)
+_SUFFIXES = (".json", ".yaml", ".yml")
+
+
+def selectors(k: Kubectl) -> dict[str, str]:
+    return {"labelSelector": k.flags.text("selector"), "fieldSelector": k.flags.text("field-selector")}
+
+
+async def select(k: Kubectl, words: Sequence[str], *, lists: bool = False, fetch: bool = True) -> list[Target]:
+    """The objects that exist; the others are added to `k.errors`. With `lists`, a bare kind means all its objects."""
+    found: list[Target] = []
+    for target in await queries(k, words, lists=lists):
+        with k.continuing():
+            if not target.name:
+                found += listed(target.kind, (await read(k, target)).get("items"))
+            else:
+                found.append(replace(target, obj=await read(k, target)) if fetch else target)
+    return found
+
+
+def listed(kind: Resource, items: list[Object] | None) -> list[Target]:
+    typed = {"apiVersion": kind.api_version, "kind": kind.kind}
+    return [Target(kind, name_of(each), namespace_of(each), typed | each) for each in items or ()]
+
+
+async def read(k: Kubectl, target: Target, accept: str = "application/json", **query: Any) -> Object:
+    try:
+        return await k.read(target.path(), accept, **query, **({} if target.name else selectors(k)))
+    except NotFound:
+        if target.name and target.namespace not in ("", "default"):
+            try:
+                await k.read(f"/api/v1/namespaces/{target.namespace}")
+            except StatusError as error:
+                if isinstance(error, NotFound):
+                    raise
+        raise
+    except StatusError as error:
+        if target.name or error.status_code != 400:
+            raise
+        kind, (labels, fields) = target.kind, map(quoted, selectors(k).values())
+        message = f'Unable to find "{kind.group}/{kind.version}, Resource={kind.plural}" that match label selector '
+        message += f"{labels}, field selector {fields}: {error}"
+        raise StatusError.from_status(error.status() | {"message": message}) from None
+
+
+async def queries(k: Kubectl, words: Sequence[str], *, lists: bool = False) -> list[Target]:
+    """The objects and collections to read."""
+    if k.flags.is_on("all") and k.flags.text("selector"):
+        raise Error("setting 'all' parameter but found a non empty selector. ")
+    if "filename" in k.flags:
+        if words:
+            raise Error(
+                "when paths, URLs, or stdin is provided as input, you may not specify resource arguments as well"
+            )
+        k.reject_with("-f", "all", "field-selector")
+        return [_checked(each) for each in await from_files(k)]
+    selects = k.flags.is_on("all") or any(selectors(k).values())
+    if not words:
+        raise Error("at least one resource must be specified to use a selector" if selects else _NO_RESOURCE)
+    if any("/" in word for word in words):
+        pairs = [_pair(word) for word in words]
+        if selects:
+            raise Error("selectors and the all flag cannot be used when passing resource/name arguments")
+        return [_named(k, await k.kind(kind), name) for kind, name in pairs]
+    kinds = [kind for word in dict.fromkeys(words[0].split(",")) if word for kind in await _kinds(k, word)]
+    if words[1:] and selects:
+        raise Error("name cannot be provided when a selector is specified")
+    if words[1:] and len(kinds) > 1 and "," not in words[0]:
+        raise Error("you must specify only one resource")
+    if words[1:]:
+        return [_named(k, kind, name) for kind in kinds for name in words[1:]]
+    if not (selects or lists):
+        raise Error("resource(s) were provided, but no name was specified")
+    return [Target(kind, "", k.namespace * (kind.namespaced and not k.all_namespaces)) for kind in dict.fromkeys(kinds)]
+
+
+async def _kinds(k: Kubectl, word: str) -> list[Resource]:
+    category: dict[str, Resource] = {}
+    for each in await k.kinds():
+        if word in each.categories:
+            category.setdefault(each.qualified_name, each)
+    return list(category.values()) or [await k.kind(word)]
+
+
+def _pair(word: str) -> tuple[str, str]:
+    kind, slash, name = word.partition("/")
+    if not slash:
+        raise Error(_TYPE_AND_SLASH)
+    if "/" in name:
+        raise Error("arguments in resource/name form may not have more than one slash")
+    if not kind or not name or "," in kind:
+        raise Error("arguments in resource/name form must have a single resource and name")
+    return kind, name
+
+
+def _named(k: Kubectl, kind: Resource, name: str) -> Target:
+    if kind.namespaced and k.all_namespaces:
+        raise Error("a resource cannot be retrieved by name across all namespaces")
+    return _checked(Target(kind, name, k.namespace * kind.namespaced))
+
+
+def _checked(target: Target) -> Target:
+    """Without a name, a request would address the whole collection."""
+    if not target.name:
+        raise Error("resource name may not be empty")
+    if target.name in (".", ".."):
+        raise Error(f"invalid resource name {quoted(target.name)}: [may not be '{target.name}']")
+    return target
+
+
+async def from_files(k: Kubectl) -> list[Target]:
+    """The objects of `-f`. Documents with errors are added to `k.errors`."""
+    found: list[Target] = []
+    for name in _file_names(k):
+        source = "STDIN" if name == "-" else name
+        with k.continuing():
+            for document in _documents(await k.call.read(name), source):
+                is_list = isinstance(document, dict) and str(document.get("kind")).endswith("List")
+                for each in document["items"] if is_list and isinstance(document.get("items"), list) else [document]:
+                    with k.continuing():
+                        found.append(await _of_document(k, each, source))
+    wanted = parse_label_selector(k.flags.text("selector"))
+    return [each for each in found if wanted.matches(each.obj["metadata"].get("labels"))]
+
+
+def _file_names(k: Kubectl) -> list[str]:
+    names, files = list[str](), k.call.context.files
+    for name in k.flags.listed("filename"):
+        if "://" in name:
+            raise unavailable("reading a URL", "paste the manifest into a file")
+        if name in (".", "./"):
+            if not (manifests := sorted(each for each in files if each.endswith(_SUFFIXES))):
+                raise Error(f"error reading [{name}]: recognized file extensions are [{' '.join(_SUFFIXES)}]")
+            names += manifests
+        elif name == "-" or name.removeprefix("./") in files:
+            names.append(name)
+        else:
+            raise Error(f"the path {quoted(name)} does not exist")
+    return names
+
+
+def _documents(text: str, source: str) -> Iterator[Any]:
+    parts = re.split(r"(?m)(^---[ \t]*(?:#.*)?(?:\r?\n|\Z)|(?<=^\})\n(?=\{))", text)
+    for place in range(0, len(parts), 2):
+        try:
+            if (document := load_yaml(parts[place])) is not None:
+                yield document
+        except YamlError as error:
+            message = f"error parsing {source}: error converting YAML to JSON: {yaml_error(error)}"
+            if place and (mark := getattr(error, "problem_mark", None)):  # kubectl counts from the document's start
+                line = "".join(parts[:place]).count("\n") + mark.line + 1
+                message += f"\nnote: this is at line {line} of {source}"
+            raise Error(message) from None
+
+
+async def _of_document(k: Kubectl, obj: Any, source: str) -> Target:
+    if problem := _problem(obj):
+        raise Error(
+            f"error validating {quoted(source)}: error validating data: {problem}; "
+            "if you choose to ignore these errors, turn validation off with --validate=false"
+        )
+    metadata = obj["metadata"] = obj.get("metadata") or {}
+    if problem := _metadata_problem(metadata):
+        raise Error(f"unable to decode {quoted(source)}: json: cannot unmarshal {problem}")
+    name, own = metadata.get("name") or "", metadata.get("namespace") or ""
+    if (kind := await k.kind_of(obj)) is None:
+        raise Error(
+            f"resource mapping not found for name: {quoted(name)} namespace: {quoted(own)} from {quoted(source)}: "
+            f"no matches for kind {quoted(obj['kind'])} in version {quoted(obj['apiVersion'])}\n"
+            "ensure CRDs are installed first"
+        )
+    if not kind.namespaced:
+        metadata.pop("namespace", None)
+        return Target(kind, name, "", obj, source)
+    if own and own != k.flags.text("namespace", own):
+        raise Error(
+            f"the namespace from the provided object {quoted(own)} does not match the namespace "
+            f"{quoted(k.namespace)}. You must pass '--namespace={own}' to perform this operation."
+        )
+    if not re.fullmatch(r"[\w-]*", own, re.ASCII):
+        raise Error(f"invalid namespace {quoted(own)}: it may have only letters, digits and '-'")
+    metadata["namespace"] = own or k.namespace
+    return Target(kind, name, metadata["namespace"], obj, source)
+
+
+def _problem(obj: Any) -> str:
+    if not isinstance(obj, dict):
+        return "invalid object to validate"
+    fields = [each for each in ("apiVersion", "kind") if not isinstance(obj.get(each), str)]
+    problems = [f"{each} not set" if obj.get(each) is None else f"{each} isn't string type" for each in fields]
+    return joined(problems) if problems else ""
+
+
+def _metadata_problem(metadata: Any) -> str:
+    checks: list[tuple[str, Any, type, str]] = [("", metadata, dict, "v1.ObjectMeta")]
+    checks += [(f".{name}", at(metadata, name), str, "string") for name in ("name", "namespace")]
+    for name in ("labels", "annotations"):
+        checks.append((f".{name}", found := at(metadata, name), dict, "map[string]string"))
+        checks += [(f".{name}", each, str, "string") for each in (found.values() if isinstance(found, dict) else ())]
+    for path, value, wanted, go_type in checks:
+        if value is not None and not isinstance(value, wanted):
+            given = {str: "string", bool: "bool", list: "array", dict: "object"}.get(type(value), "number")
+            owner = "ObjectMeta" if path else "metadataOnlyObject"
+            return f"{given} into Go struct field {owner}.metadata{path} of type {go_type}"
+    return ""

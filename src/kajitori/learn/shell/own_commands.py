@@ -1,0 +1,161 @@
+"""`kajitori why` and `kajitori history` in the terminal."""
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+
+from kajitori.api.errors import StatusError
+from kajitori.api.kinds.journal import ACTOR_TYPES
+from kajitori.api.manifests import objects_in
+from kajitori.api.meta import Object
+from kajitori.api.yaml_documents import YamlError
+from kajitori.history import text as history_text
+from kajitori.history.arguments import kinds_and_name, moment
+from kajitori.history.objects import Selection, object_history, recent_changes
+from kajitori.history.reading import NoJournal
+from kajitori.learn.shell.call import Call, Failure
+from kajitori.learn.shell.flags import Flags, spellings
+from kajitori.learn.shell.utilities import options
+from kajitori.why import traffic
+from kajitori.why.access import explain_request
+from kajitori.why.arguments import BadArguments, checked_request, connection, kind_and_name
+from kajitori.why.explanation import WhyError
+from kajitori.why.manifests import explain_manifests
+from kajitori.why.objects import explain_object
+from kajitori.why.scan import scan
+from kajitori.why.text import render, render_scan
+from kajitori.why.view import View
+
+_SHARED = "n,namespace= A,all-namespaces o,output= h,help"
+_FLAGS = {
+    "why": f"f,filename= to= protocol= as= exit-code no-exec {_SHARED}",
+    "history": f"since= until= actor= limit# status content {_SHARED}",
+}
+_USAGE = """Usage:
+  kajitori why [KIND/NAME | URL | can-i VERB RESOURCE]   Find the root cause of what is broken, and a fix
+  kajitori history [KIND/NAME | KINDS...]                Show who changed objects, and when
+  kajitori kubectl ...                                   The same as kubectl
+"""
+
+
+async def run(call: Call) -> int:
+    name, *arguments = call.arguments or ["--help"]
+    if name == "kubectl":
+        return await call.context.programs[name].run(replace(call, arguments=arguments))
+    if name in ("help", "-h", "--help"):
+        call.out(_USAGE)
+        return 0
+    if name not in _FLAGS:
+        raise Failure(f"Error: the command `kajitori {name}` is not available here\n{_USAGE}", 2)
+    flags = options(f"kajitori {name}", _FLAGS[name], arguments)
+    if flags.is_on("help"):
+        call.out(f"{_USAGE}\nFlags of {name}:\n" + "".join(f"  {each}\n" for each in spellings(_FLAGS[name])))
+        return 0
+    try:
+        _choose(flags, "output", ("text", "json"))
+        text, document, code = await (_why if name == "why" else _history)(call, flags)
+    except BadArguments as error:
+        raise Failure(f"Error: {error}", 2) from None
+    except (WhyError, StatusError, NoJournal) as error:
+        raise Failure(f"Error: {error}") from None
+    call.out((json.dumps(document, indent=2, default=str) if flags.text("output") == "json" else text) + "\n")
+    return code
+
+
+def _choose(flags: Flags, name: str, values: Sequence[str]) -> None:
+    if flags.text(name, values[0]) not in values:
+        raise BadArguments(f"--{name} must be one of {', '.join(values)}")
+
+
+async def _why(call: Call, flags: Flags) -> tuple[str, Object, int]:
+    words, to, protocol, user = flags.words, flags.text("to"), flags.text("protocol").upper(), flags.text("as")
+    given, everywhere = flags.text("namespace"), flags.is_on("all-namespaces")
+    request = checked_request(
+        words,
+        has_files="filename" in flags,
+        to=to,
+        protocol=protocol,
+        user=user,
+        namespace=given,
+        all_namespaces=everywhere,
+    )
+    if protocol not in ("", "TCP", "UDP", "SCTP"):
+        raise BadArguments("--protocol must be one of TCP, UDP, SCTP")
+    if user and not request:
+        raise BadArguments("--as without can-i is not available here")
+    view, namespace = View(call.context.client, call.context.clock), given or call.context.namespace
+    if to:
+        source, (place, name), port = connection(words, to)
+        chain = await traffic.follow_connection(
+            view, (namespace, source), (place or namespace, name), port, protocol or "TCP"
+        )
+        text, document = chain.text(), chain.document()
+    elif len(words) == 1 and "://" in words[0] and not request:
+        chain = await traffic.follow_url(view, words[0], namespace)
+        text, document = chain.text(), chain.document()
+    elif "filename" in flags:
+        found = await explain_manifests(view.client, await _objects(call, flags), namespace)
+        text = "\n\n".join(map(render, found))
+        document = {"ok": all(each.ok for each in found), "items": [each.document() for each in found]}
+    elif request:
+        own = replace(request, user=user, namespace="" if everywhere else namespace)
+        one = await explain_request(view, request if request.user else own)
+        text, document = render(one), one.document()
+    elif words:
+        one = await explain_object(view, *kind_and_name(words), namespace)
+        text, document = render(one), one.document()
+    else:
+        result = await scan(view, "" if everywhere else namespace)
+        return render_scan(result), result.document(), int(not result.document()["ok"])
+    return text, document, int(flags.is_on("exit-code") and not document["ok"])
+
+
+async def _objects(call: Call, flags: Flags) -> list[Object]:
+    found: list[Object] = []
+    for name in flags.every("filename"):
+        try:
+            found += objects_in(await call.read(name) + "\n")  # with a newline, it cannot be taken for a path
+        except FileNotFoundError:
+            raise BadArguments(f"the file {name} does not exist") from None
+        except (ValueError, YamlError) as error:
+            raise Failure(f"Error: {name}: {error}") from None
+    for obj in found:
+        if (own := obj["metadata"].get("namespace")) and own != flags.text("namespace", own):
+            raise Failure(f"Error: {obj['kind']} {obj['metadata']['name']} is in the namespace {own}: leave out -n")
+    return found
+
+
+async def _history(call: Call, flags: Flags) -> tuple[str, Object, int]:
+    client, everywhere = call.context.client, flags.is_on("all-namespaces")
+    _choose(flags, "actor", ACTOR_TYPES)
+    try:
+        kinds, name = kinds_and_name(flags.words)
+        (first, since_s), (last, until_s) = (moment(f"--{each}", flags.text(each)) for each in ("since", "until"))
+    except ValueError as error:
+        raise BadArguments(error) from None
+    if everywhere and (name or "namespace" in flags):
+        raise BadArguments("-A cannot be combined with -n or KIND/NAME")
+    if not 1 <= (limit := flags.number("limit", 50)) <= 10_000:
+        raise BadArguments("--limit must be from 1 to 10000")
+    if not name and flags.given.keys() <= {"output", "since", "until"} and (since_s, until_s) == (None, None):
+        if kinds or flags.given.keys() - {"output"}:
+            raise BadArguments(
+                "a comparison of revisions is not available here; to list changes, give -n, -A or KIND/NAME"
+            )
+        revision = json.loads((await client.raw("GET", "/api/v1/namespaces?limit=1"))[2])
+        if "resourceVersion" not in revision["metadata"]:
+            raise StatusError.from_status(revision)
+        return revision["metadata"]["resourceVersion"], {"revision": revision["metadata"]["resourceVersion"]}, 0
+    chosen = Selection(
+        first, last + 1 if last else 0, since_s, until_s, flags.text("actor"), limit, flags.is_on("status")
+    )
+    namespace = "" if everywhere else flags.text("namespace") or call.context.namespace
+    try:
+        found = await (
+            object_history(client, kinds[0], name, namespace, chosen)
+            if name
+            else recent_changes(client, kinds, namespace, chosen)
+        )
+    except LookupError as error:
+        raise Failure(f"Error: {error}") from None
+    return history_text.render(found, with_status=flags.is_on("status"), with_content=flags.is_on("content")), found, 0

@@ -1,0 +1,132 @@
+"""The relay between small servers on the loopback: bytes arrive whole, and connections end as they should."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import asynccontextmanager
+
+from kajitori.cluster.api_balancer.relay import HOLD_S, Relay
+from kajitori.kit.clock import SystemClock, VirtualClock
+
+Serve = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
+
+
+async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    while data := await reader.read(1 << 16):
+        writer.write(data)
+        await writer.drain()
+    writer.close()
+
+
+class World:
+    """A relay that leads to `chosen`."""
+
+    def __init__(self, clock=None, most: int = 100) -> None:
+        self.chosen = ""
+        self.lost: list[str] = []
+        self.relay = Relay(self.choose, self.lost.append, clock or SystemClock(), most)
+        self.port = 0
+
+    async def choose(self) -> str:
+        return self.chosen
+
+    async def open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        return await asyncio.open_connection("127.0.0.1", self.port)
+
+
+@asynccontextmanager
+async def relaying(serve: Serve = echo, **settings):
+    server = await asyncio.start_server(serve, "127.0.0.1", 0)
+    world = World(**settings)
+    world.chosen = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    world.port = await world.relay.listen(("127.0.0.1",), 0)
+    try:
+        yield world
+    finally:
+        world.relay.close()
+        server.close()
+
+
+def test_bytes_go_both_ways_even_when_a_reader_is_slow() -> None:
+    sent = bytes(range(256)) * 40_000
+
+    async def scenario() -> None:
+        async with relaying() as world:
+            reader, writer = await world.open()
+            writer.write(sent)  # ten megabytes, more than the sockets hold, before the first is read
+            assert await reader.readexactly(len(sent)) == sent
+            assert dict(world.relay.servers) == {world.chosen: 1}
+            writer.close()
+            while world.relay.servers:
+                await asyncio.sleep(0)
+            assert world.lost == []
+
+    asyncio.run(scenario())
+
+
+def test_failover_closes_client_connections_so_that_they_reconnect() -> None:
+    async def scenario() -> None:
+        async with relaying() as world, relaying() as other:
+            reader, writer = await world.open()
+            writer.write(b"one")
+            assert await reader.readexactly(3) == b"one"
+            before, world.chosen = world.chosen, other.chosen
+            world.relay.leave(before)
+            assert await reader.read() == b""
+            reader, writer = await world.open()
+            writer.write(b"two")
+            assert await reader.readexactly(3) == b"two"
+            assert dict(world.relay.servers) == {other.chosen: 1}
+
+    asyncio.run(scenario())
+
+
+def test_final_bytes_of_a_closing_server_are_delivered() -> None:
+    async def say(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(b"x" * 1_000_000)
+        writer.close()
+
+    async def scenario() -> None:
+        async with relaying(say) as world:
+            reader, _ = await world.open()
+            assert len(await reader.read()) == 1_000_000
+            assert world.lost == [world.chosen]
+
+    asyncio.run(scenario())
+
+
+def test_connection_without_a_server_times_out() -> None:
+    async def scenario() -> None:
+        clock = VirtualClock()
+        async with relaying(clock=clock) as world:
+            served, world.chosen = world.chosen, "127.0.0.1:1"  # nothing listens there
+            reader, writer = await world.open()
+            writer.write(b"late")
+            while not world.lost:
+                await asyncio.sleep(0)
+            world.chosen = served
+            await clock.advance(1)
+            assert await reader.readexactly(4) == b"late"
+
+            world.choose = asyncio.Event().wait  # type: ignore[method-assign]
+            world.relay._choose = world.choose
+            reader, _ = await world.open()
+            waiting = asyncio.ensure_future(reader.read())
+            while not waiting.done():
+                await clock.advance(HOLD_S)
+            assert waiting.result() == b""
+
+    asyncio.run(scenario())
+
+
+def test_connections_beyond_the_limit_are_rejected() -> None:
+    async def scenario() -> None:
+        async with relaying(most=1) as world:
+            reader, writer = await world.open()
+            writer.write(b"one")
+            assert await reader.readexactly(3) == b"one"
+            second, _ = await world.open()
+            assert await second.read() == b""
+            writer.write(b"on")
+            assert await reader.readexactly(2) == b"on"
+
+    asyncio.run(scenario())

@@ -1,0 +1,147 @@
+"""The stages of a rotation on the machine that runs it, and how it waits for the others."""
+
+import asyncio
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from kajitori.api.kinds.core import NODE
+from kajitori.api.meta import Object
+from kajitori.apiserver.authn import pki_files
+from kajitori.cluster.certificates.ca_followers import (
+    FOLLOWED,
+    POLL_S,
+    WANTED,
+    Followers,
+    annotate,
+    fingerprints,
+    wanted_of,
+)
+from kajitori.cluster.certificates.ca_rotation import CARotation, rotate_ca
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import ClusterRecord, write_record
+from kajitori.kit.clock import VirtualClock
+from kajitori.kit.errors import CommandError
+from kajitori.testing.cluster import ControlPlane
+
+
+def test_interrupted_rotation_resumes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = VirtualClock()
+    pki_files.ensure(tmp_path, (), clock.now())
+
+    def left() -> int:
+        return len(CARotation(tmp_path, clock).stages())
+
+    def interrupted(step: str) -> None:
+        """Only the first of the CAs takes this step."""
+        with monkeypatch.context() as broken:
+            broken.setattr("kajitori.apiserver.authn.rotation.CAS", ("ca",))
+            getattr(CARotation(tmp_path, clock), step)()
+
+    assert left() == 3
+    interrupted("_begin")
+    assert left() == 3
+    CARotation(tmp_path, clock).stages()[0].act()
+    assert left() == 3
+    interrupted("_switch")
+    assert left() == 2
+    CARotation(tmp_path, clock).stages()[0].act()
+    assert left() == 2, "not all machines may have followed"
+    interrupted("_finish")
+    assert left() == 2
+    for stage in CARotation(tmp_path, clock).stages():
+        stage.act()
+    assert left() == 3
+    assert not list(tmp_path.glob("*-next.*"))
+
+
+def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) -> None:
+    clock, reported = VirtualClock(), []
+    for name in ("ca.crt", "etcd/ca.crt"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("new")
+    of_server, wanted = fingerprints(tmp_path)
+
+    async def main() -> None:
+        async with ControlPlane(clock) as plane:
+            for name in ("node-1", "worker", "lost", "given-up"):
+                conditions = [{"type": "Ready", "status": "True" if name == "worker" else "Unknown"}]
+                node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}}
+                await plane.add({**node, "status": {"conditions": conditions}})
+            followers = Followers(plane.client, clock, ("node-1", "given-up"), reported.append)
+            waiting = asyncio.ensure_future(followers.follow(tmp_path))
+            await clock.advance(POLL_S)
+            worker: Object = await plane.client.get(NODE, "worker")
+            assert worker["metadata"]["annotations"][WANTED] == wanted
+            await annotate(plane.client, "worker", FOLLOWED, wanted)
+            await clock.advance(POLL_S)
+            assert not waiting.done()
+            await plane.client.delete(NODE, "lost")
+            await clock.advance(POLL_S)
+            assert waiting.done()
+
+    asyncio.run(main())
+    lost = "lost, which is not Ready: start it, or pass `--without lost` and join it again later"
+    assert reported == [f"waiting for {lost}, worker", f"waiting for {lost}"]
+    assert of_server != wanted
+
+
+def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
+    """Their members of etcd start again. A server of an older version follows only with the other CAs."""
+    clock, reported = VirtualClock(), []
+    for name in ("ca.crt", "etcd/ca.crt"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("new")
+    wanted, common = fingerprints(tmp_path)
+
+    async def main() -> None:
+        async with ControlPlane(clock) as plane:
+            for name in ("a2", "a3"):
+                ready = {"conditions": [{"type": "Ready", "status": "True"}]}
+                await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": ready})
+
+            async def wanted_of_both() -> list[str]:
+                return [await wanted_of(plane.client, name) for name in ("a2", "a3")]
+
+            followers = Followers(plane.client, clock, (), reported.append)
+            waiting = asyncio.ensure_future(followers.follow(tmp_path, ("a2", "a3")))
+            await clock.advance(POLL_S)
+            assert await wanted_of_both() == [wanted, ""]
+            await annotate(plane.client, "a2", FOLLOWED, wanted)
+            await clock.advance(POLL_S)
+            assert await wanted_of_both() == [wanted, wanted]
+            await annotate(plane.client, "a3", FOLLOWED, common)
+            await clock.advance(POLL_S)
+            assert not waiting.done()
+            await annotate(plane.client, "a3", FOLLOWED, wanted)
+            await clock.advance(POLL_S)
+            assert waiting.done()
+
+    asyncio.run(main())
+    assert reported[1:] == ["waiting for a3", "waiting for a3, which has an older version of Kajitori: upgrade it"]
+
+
+def test_rotation_requires_a_server_of_a_running_cluster(tmp_path: Path) -> None:
+    layout = Layout(tmp_path)
+    write_record(layout, ClusterRecord(joined_as="worker", control_plane=False))
+    with pytest.raises(CommandError, match="run this on a server"):
+        rotate_ca(tmp_path, ())
+    write_record(layout, ClusterRecord())
+    with pytest.raises(CommandError, match="start it with `kajitori up`"):
+        rotate_ca(tmp_path, ())
+
+
+def test_rotation_does_not_terminate_an_older_supervisor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It runs until `kajitori restart`, and does not know the signal."""
+    write_record(Layout(tmp_path), ClusterRecord())
+    old = subprocess.Popen(["sleep", "60"])
+    try:
+        monkeypatch.setattr("kajitori.cluster.certificates.ca_rotation.require_running", lambda _: None)
+        monkeypatch.setattr("kajitori.cluster.certificates.ca_rotation.supervisor_of", lambda _: old.pid)
+        with pytest.raises(CommandError, match="kajitori restart"):
+            rotate_ca(tmp_path, ())
+        assert old.poll() is None
+    finally:
+        old.kill()
+        old.wait()

@@ -1,0 +1,106 @@
+"""The content of a data directory's record, and the locks on the directory."""
+
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running, lock_data_dir, supervisor_of
+from kajitori.cluster.datadir.record import (
+    FORMAT,
+    BrokenRecord,
+    ClusterRecord,
+    read_record,
+    require_record,
+    update_format,
+    write_record,
+)
+from kajitori.kit.errors import CommandError
+
+
+def test_record_round_trips(tmp_path: Path) -> None:
+    record = ClusterRecord(nodes=3, disable=("dns",), http_port=8080)
+    write_record(Layout(tmp_path), record)
+    assert read_record(Layout(tmp_path)) == record
+    assert record.node_names == ("node-1", "node-2", "node-3")
+    assert ClusterRecord().node_address("node-3") == "10.89.0.3"
+
+
+def test_nodes_are_added_at_the_lowest_free_number_and_removed_from_the_highest() -> None:
+    three = ClusterRecord(nodes=3)
+    gap = three.without_node("node-2")
+    assert (gap.node_names, gap.nodes) == (("node-1", "node-3"), 2)
+    assert gap.with_nodes(4).node_names == ("node-1", "node-2", "node-3", "node-4")
+    assert gap.with_nodes(3) == three
+    assert gap.with_nodes(1) == ClusterRecord(nodes=1)
+    assert three.without_node("node-3") == ClusterRecord(nodes=2)
+
+
+def test_record_with_a_gap_round_trips(tmp_path: Path) -> None:
+    record = ClusterRecord(nodes=3).without_node("node-2")
+    write_record(Layout(tmp_path), record)
+    assert read_record(Layout(tmp_path)) == record
+
+
+def test_missing_cluster_is_distinguished_from_a_corrupt_one(tmp_path: Path) -> None:
+    layout = Layout(tmp_path)
+    assert read_record(layout) is None
+    with pytest.raises(CommandError, match="start one with `kajitori up`"):
+        require_record(layout)
+    layout.record.write_text("{")
+    with pytest.raises(CommandError, match="cannot be used"):
+        read_record(layout)
+
+
+@pytest.mark.parametrize("text", ["[]", '{"format": 1, "nodes": "two"}', "\x00\x01", '{"format": 1, "disable": "dns"'])
+def test_a_broken_record_names_the_file_and_the_remedies(tmp_path: Path, text: str) -> None:
+    layout = Layout(tmp_path)
+    layout.record.write_text(text)
+    with pytest.raises(BrokenRecord, match="down --purge") as caught:
+        read_record(layout)
+    assert str(layout.record) in str(caught.value)
+
+
+def test_another_format_is_rejected(tmp_path: Path) -> None:
+    layout = Layout(tmp_path)
+    layout.record.write_text(json.dumps({"format": FORMAT + 1}))
+    with pytest.raises(CommandError, match=f"format {FORMAT + 1}"):
+        read_record(layout)
+
+
+def test_a_locked_data_directory_counts_as_running(tmp_path: Path) -> None:
+    layout = Layout(tmp_path)
+    assert not is_running(layout)
+    held = lock_data_dir(layout)
+    assert is_running(layout)
+    assert supervisor_of(layout) == os.getpid()
+    with pytest.raises(CommandError, match="already running"):
+        lock_data_dir(layout)
+    os.close(held)
+    assert not is_running(layout)
+
+
+@pytest.mark.parametrize(
+    ("files", "wanted"),
+    [
+        (["pvc-1/disk.img"], 1),
+        (["snapshot-1/file", ".snapshot-2.draft/file"], 1),
+        ([".before-restore.1/pvc-1/disk.img", ".before-restore.1/pvc-1/size"], 1),
+        (["pvc-1/disk.img", "pvc-1/size"], 2),
+        ([".pvc-1.draft/file"], 2),
+    ],
+)
+def test_the_format_is_raised_only_while_volumes_need_it(tmp_path: Path, files: list[str], wanted: int) -> None:
+    layout = Layout(tmp_path)
+    write_record(layout, ClusterRecord(port=7443))
+    for path in map(layout.volumes.joinpath, files):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch()
+    update_format(layout)
+    assert read_record(layout) == ClusterRecord(port=7443, format=wanted)
+    shutil.rmtree(layout.volumes)
+    update_format(layout)
+    assert read_record(layout) == ClusterRecord(port=7443, format=1)

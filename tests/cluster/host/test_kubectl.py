@@ -1,0 +1,57 @@
+"""The bundled kubectl, with this cluster's kubeconfig or another."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host import kubectl
+from kajitori.kit.errors import CommandError
+
+
+@pytest.fixture
+def replaced(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Any, ...]]:
+    calls: list[tuple[Any, ...]] = []
+    monkeypatch.setattr(kubectl, "kubectl_path", lambda: Path("/bin/kubectl"))
+    monkeypatch.setattr("os.execve", lambda *arguments: calls.append(arguments))
+    monkeypatch.setenv("KUBECONFIG", "/mine")
+    return calls
+
+
+def test_kubectl_targets_this_cluster(tmp_path: Path, replaced: list[tuple[Any, ...]]) -> None:
+    Layout(tmp_path).kubeconfig.touch()
+    kubectl.replace_with_kubectl(tmp_path, ["get", "pods"])
+    ((_, arguments, environment),) = replaced
+    assert arguments == ["kubectl", "get", "pods"]
+    assert environment["KUBECONFIG"] == str(Layout(tmp_path).kubeconfig)
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [["--kubeconfig", "/other", "get", "pods"], ["get", "pods", "--kubeconfig=/other"], ["--help"], ["completion"]],
+)
+def test_offline_commands_work_without_a_cluster(
+    tmp_path: Path, replaced: list[tuple[Any, ...]], arguments: list[str]
+) -> None:
+    kubectl.replace_with_kubectl(tmp_path, arguments)
+    assert replaced[0][1] == ["kubectl", *arguments]
+    assert replaced[0][2]["KUBECONFIG"] == "/mine"
+
+
+def test_without_a_cluster_the_users_kubeconfig_is_used(
+    tmp_path: Path, replaced: list[tuple[Any, ...]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "config").touch()
+    monkeypatch.setenv("KUBECONFIG", f"/gone:{tmp_path / 'config'}")
+    kubectl.replace_with_kubectl(tmp_path / "none", ["get", "pods"])
+    assert replaced[0][2]["KUBECONFIG"] == f"/gone:{tmp_path / 'config'}"
+
+
+@pytest.mark.parametrize("arguments", [["get", "pods"], ["exec", "web", "--", "tool", "--kubeconfig=/other"]])
+def test_command_that_needs_a_cluster_is_rejected_without_one(
+    tmp_path: Path, replaced: list[tuple[Any, ...]], arguments: list[str]
+) -> None:
+    with pytest.raises(CommandError, match="there is no cluster"):
+        kubectl.replace_with_kubectl(tmp_path, arguments)
+    assert replaced == []

@@ -1,0 +1,98 @@
+"""Ports on the host's loopback lead to their targets. Here both sides are in one network namespace."""
+
+import asyncio
+import socket
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from kajitori.cluster.datadir.sandbox import SandboxLayout
+from kajitori.cluster.sandbox.forwarding import Forwarder
+from kajitori.cluster.sandbox.object_ports import pod_ports, service_ports
+from kajitori.cluster.sandbox.ports import Wanted
+
+FALLBACK = 23_000
+
+
+def forwarder(directory: Path) -> Forwarder:
+    return Forwarder(ThreadPoolExecutor(1), SandboxLayout(directory).ports)
+
+
+def test_a_taken_port_is_replaced_and_a_connection_outlives_updates(tmp_path: Path) -> None:
+    async def count(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(b"%d" % len(await reader.read()))
+        writer.close()
+
+    async def scenario() -> None:
+        async with await asyncio.start_server(count, "127.0.0.1", 0) as server:
+            port, forwards = server.sockets[0].getsockname()[1], forwarder(tmp_path)
+            wanted = Wanted("web", "TCP", "127.0.0.1", port, port, FALLBACK)
+            (forward,), _ = await forwards.replace("services", [wanted])
+            assert forward.host_port != port
+            assert SandboxLayout(tmp_path).forwards() == [forward]
+            reader, writer = await asyncio.open_connection("127.0.0.1", forward.host_port)
+            assert await forwards.replace("services", [wanted]) == ([forward], [])
+            writer.write(bytes(3_000_000))
+            writer.write_eof()
+            assert await reader.read() == b"3000000"
+            writer.close()
+            await forwards.replace("services", [])
+            assert SandboxLayout(tmp_path).forwards() == []
+
+    asyncio.run(scenario())
+
+
+def test_a_fixed_port_that_is_taken_is_reported(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        wanted = Wanted("API server", "TCP", "127.0.0.1", 0, taken.getsockname()[1], 0)
+        assert asyncio.run(forwarder(tmp_path).replace("cluster", [wanted])) == (
+            [],
+            [(wanted, "Address already in use")],
+        )
+
+
+def test_a_datagram_gets_its_response(tmp_path: Path) -> None:
+    async def scenario(server: socket.socket, client: socket.socket) -> bytes:
+        loop, forwards = asyncio.get_running_loop(), forwarder(tmp_path)
+        wanted = Wanted("dns", "UDP", "127.0.0.1", server.getsockname()[1], 0, FALLBACK)
+        (forward,), _ = await forwards.replace("services", [wanted])
+        client.sendto(b"ping", ("127.0.0.1", forward.host_port))
+        query, sender = await loop.sock_recvfrom(server, 100)
+        server.sendto(query.upper(), sender)
+        response = await loop.sock_recv(client, 100)
+        await forwards.replace("services", [])
+        return response
+
+    kind = socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
+    with socket.socket(type=kind) as server, socket.socket(type=kind) as client:
+        server.bind(("127.0.0.1", 0))
+        assert asyncio.run(scenario(server, client)) == b"PING"
+
+
+def test_a_load_balancer_never_takes_a_privileged_port_of_the_host() -> None:
+    service = {
+        "metadata": {"namespace": "default", "name": "web"},
+        "spec": {"type": "LoadBalancer", "ports": [{"port": 80, "nodePort": 30080}]},
+        "status": {"loadBalancer": {"ingress": [{"ip": "10.0.2.100"}]}},
+    }
+    assert [each.wanted for each in service_ports(service, "10.89.0.1")] == [
+        Wanted("NodePort default/web:30080", "TCP", "10.89.0.1", 30080, 30080, 20080),
+        Wanted("LoadBalancer default/web:80", "TCP", "10.0.2.100", 80, 0, 20080),
+    ]
+
+
+def test_a_host_port_is_forwarded_while_its_pod_runs() -> None:
+    ports = [
+        {"containerPort": 53, "hostPort": 5353, "protocol": "UDP"},
+        {"containerPort": 80},
+        {"containerPort": 81, "hostPort": 81, "protocol": "SCTP"},
+    ]
+    spec = {"containers": [{"ports": ports}], "initContainers": [{"ports": [{"containerPort": 1, "hostPort": 1}]}]}
+
+    def wanted(**status: str) -> list[Wanted]:
+        pod = {"metadata": {"namespace": "default", "name": "dns"}, "spec": spec, "status": status}
+        return [each.wanted for each in pod_ports(pod)]
+
+    assert wanted(phase="Running", podIP="10.244.0.5") == [
+        Wanted("HostPort default/dns:5353", "UDP", "10.244.0.5", 53, 5353, 25353)
+    ]
+    assert wanted(phase="Pending") == wanted(phase="Failed", podIP="10.244.0.5") == []

@@ -1,0 +1,107 @@
+"""Every built-in lesson, played with its own solutions in virtual time. That on Raft is in `test_raft.py`."""
+
+import re
+from functools import partial
+
+import pytest
+
+from kajitori.learn.course.catalogue import BUILT_IN, built_in, lesson_files, read_lessons
+from tests.support.course import WAIT_S, learning
+from tools.harness.cluster import ROOT
+
+pytestmark = pytest.mark.anyio
+IDLE_S = 40
+"""Longer than anything that the cluster does by itself after a step."""
+EXAMPLES = read_lessons(lesson_files([ROOT / "examples/lessons"]))
+JAPANESE = re.compile("[ぁ-んァ-ン一-龠]")
+
+
+def words_of(output):
+    """The words that a learner could read off the output, and the number of rows in a table."""
+    return list(dict.fromkeys([*re.findall(r"[\w.-]+", output), str(len(output.splitlines()) - 1)]))
+
+
+async def play(learner, lesson, number, memory):
+    step = lesson.steps[number]
+
+    async def check(entered=""):
+        inputs = [entered] * len(step.checks)
+        result = await learner.call("checkStep", lesson=lesson.name, step=number, memory=memory, inputs=inputs)
+        assert result["errors"] == []
+        return result
+
+    for pause_s in (0, 1, 4, IDLE_S):
+        await learner.clock.advance(pause_s)
+        before = await check()
+        assert not before["done"], f"step {number + 1} is done without the learner"
+    learner.shell.context.files.update(step.files)
+    if step.scoring:
+        await learner.call("installScoring", lesson=lesson.name, source=step.scoring["solution"])
+    output = await learner.do(before["solution"], wait_s=0)
+    for _ in range(WAIT_S):
+        result = await check()
+        if all(met for met, each in zip(result["met"], step.checks, strict=True) if not each.is_input):
+            break
+        await learner.clock.advance(1)
+    for word in words_of(output) if any(each.is_input for each in step.checks) else ():
+        if (result := await check(word))["done"]:
+            break
+    assert result["done"], f"step {number + 1} is not done after its solution: {result}\n{output}"
+    return {"value": result["remembered"]}
+
+
+@pytest.mark.parametrize(
+    "lesson", [each for each in (*built_in(), *EXAMPLES) if not each.etcd], ids=lambda each: each.name
+)
+async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson):
+    async with learning(EXAMPLES) as learner:
+        await learner.start(lesson.name)
+        memory = {}
+        for number in range(len(lesson.steps)):
+            memory = await play(learner, lesson, number, memory)
+        texts = " ".join(text.get("en") or text[""] for step in lesson.steps for text in step.texts.values())
+        for command in re.findall(r"`((?:kubectl|kajitori|curl) [^`]*)`", texts):
+            if not re.search(r"\b[A-Z]{3,}\b| -w|^kubectl (rollout|logs)$", command):
+                assert "not available" not in (await learner.enter(command)).err, command
+
+
+def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():
+    lessons = read_lessons(lesson_files([BUILT_IN]))
+    assert len(lessons) == 12
+    for lesson in lessons:
+        assert all({"hint", "outcome"} <= step.texts.keys() for step in lesson.steps)
+        of_steps = [text for step in lesson.steps for text in (*step.texts.values(), *(c.text for c in step.checks))]
+        for text in (lesson.summary, *of_steps):
+            assert JAPANESE.search(text["ja"]) and not JAPANESE.search(text["en"]), text
+            assert all(each.count("`") % 2 == 0 and each.count("**") % 2 == 0 for each in text.values()), text
+
+
+async def test_a_pod_that_is_created_again_has_another_address_as_the_lesson_says():
+    async with learning() as learner:
+        await learner.start("pods")
+        addresses = set()
+        for _ in range(6):
+            await learner.do("kubectl run web --image=web:1", wait_s=2)
+            addresses.add(await learner.do("kubectl get pod web -o jsonpath={.status.podIP}; kubectl delete pod web"))
+        assert len(addresses) == 6
+
+
+async def test_a_corrected_key_counts_only_when_the_pods_respond_with_its_value():
+    async with learning() as learner:
+        await learner.start("configmaps")
+        check = partial(learner.call, "checkStep", lesson="configmaps", step=0, memory={}, inputs=[])
+        await learner.do("kubectl create configmap settings --from-literal=greeting=Hi", wait_s=20)
+        await learner.do("""kubectl patch configmap settings -p '{"data": {"GREETING": "Hi"}}'""")
+        assert (await learner.do("curl web")).startswith("$(GREETING)")
+        assert (await check())["met"] == [True, False]
+        await learner.do("kubectl rollout restart deployment/web", wait_s=20)
+        assert (await check())["done"]
+
+
+async def test_a_node_failure_may_be_written_in_any_case_and_an_unknown_one_is_rejected():
+    async with learning() as learner:
+        annotate = "kubectl annotate node simulated-{} kajitori.dev/simulated-failure={}".format
+        assert "must be Unreachable or NotReady" in (await learner.enter(annotate(3, "down"))).err
+        await learner.do(f"{annotate(1, 'unreachable')}; {annotate(2, 'not-ready')}")
+        ready = await learner.do("""kubectl get nodes -o jsonpath='{..conditions[?(@.type=="Ready")].status}'""")
+        assert ready == "Unknown False True"
