@@ -6,6 +6,8 @@ from pathlib import Path
 
 import grimp
 
+from kajitori.api import well_known
+
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "src" / "kajitori"
 PAGE = (ROOT / "docs" / "architecture.md").read_text()
@@ -39,3 +41,10 @@ def test_no_modules_import_each_other():
     graph = grimp.build_graph("kajitori", cache_dir=None)
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     assert len(list(TopologicalSorter(imports).static_order())) == len(imports) > 1000
+
+
+def test_well_known_names_are_spelled_in_one_module():
+    values = (value for name, value in vars(well_known).items() if name.isupper())
+    literal = re.compile(f'(?<!use )"(?:{"|".join(map(re.escape, values))})"')
+    files = [file.relative_to(PACKAGE) for file in PACKAGE.rglob("*.py") if literal.search(file.read_text("utf-8"))]
+    assert files == [Path("api/well_known.py")]

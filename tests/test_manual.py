@@ -89,7 +89,7 @@ def test_a_japanese_page_has_the_commands_and_output_of_the_english_one(page):
 
 
 def test_quoted_error_messages_exist():
-    packages = ("app", "apiserver/certificates", "datadir", "etcd", "host", "network/podnet", "sandbox", "supervisor")
+    packages = ("app", "apiserver/certificates", "cluster", "network/podnet")
     files = [file for package in packages for file in (ROOT / "src" / "kajitori" / package).rglob("*.py")]
     nodes = (node for file in files for node in ast.walk(ast.parse(file.read_text())))
     literals = "\n".join(str(node.value) for node in nodes if isinstance(node, ast.Constant))

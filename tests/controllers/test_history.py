@@ -3,7 +3,8 @@
 import copy
 from typing import Any
 
-from kajitori.controllers.history import POD_HASH_LABEL, find_current, make_revision, snapshot
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
+from kajitori.controllers.history import find_current, make_revision, snapshot
 
 TEMPLATE = {"metadata": {"labels": {"app": "db"}}, "spec": {"containers": [{"name": "c", "image": "db:1"}]}}
 
@@ -48,4 +49,4 @@ def test_a_revision_has_all_annotations_of_its_owner() -> None:
     annotations = {"kubectl.kubernetes.io/last-applied-configuration": "{}", "team": "blue"}
     owner = make_owner() | {"apiVersion": "apps/v1", "kind": "StatefulSet"}
     owner["metadata"] = {"name": "db", "namespace": "default", "uid": "s1", "annotations": annotations}
-    assert make_revision(owner, 1, None, POD_HASH_LABEL)["metadata"]["annotations"] == annotations
+    assert make_revision(owner, 1, None, LABEL_CONTROLLER_REVISION_HASH)["metadata"]["annotations"] == annotations

@@ -6,8 +6,8 @@ import pytest
 from kajitori.api.kinds.core import CONFIG_MAP, NODE, SERVICE
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import condition_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
 from kajitori.api.services import load_balancer_addresses
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.configuration.support import markdown
 from kajitori.controllers.load_balancers import SERVED, LoadBalancerController, machines
 from kajitori.controllers.service_fields import FIELDS
@@ -108,7 +108,7 @@ def test_a_machine_keeps_its_own_ports(loops: Any, port: int, owner: str) -> Non
 def test_every_server_keeps_the_port_of_its_api_server(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, node("node-1", FIRST))
-        loops.api.put(NODE, node("server", SECOND, **{CONTROL_PLANE_LABEL: ""}))
+        loops.api.put(NODE, node("server", SECOND, **{LABEL_ROLE_CONTROL_PLANE: ""}))
         loops.api.put(NODE, node("plain", "192.0.2.3"))
         put_service(loops, "web", port=6443)
         await loops.settle()

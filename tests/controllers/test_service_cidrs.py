@@ -2,7 +2,8 @@ from typing import Any
 
 from kajitori.api.kinds.networking import IP_ADDRESS, SERVICE_CIDR
 from kajitori.api.meta import condition_of
-from kajitori.controllers.service_cidrs import FINALIZER, LEAVING_S, MANAGED_BY, ServiceCidrController
+from kajitori.api.well_known import FINALIZER_SERVICE_CIDR
+from kajitori.controllers.service_cidrs import LEAVING_S, MANAGED_BY, ServiceCidrController
 
 
 def put_range(loops: Any, name: str, cidr: str) -> None:
@@ -24,7 +25,7 @@ def test_a_new_range_is_ready_and_protected(loops: Any) -> None:
 
     loops.run([ServiceCidrController], scenario)
     made = loops.api.one(SERVICE_CIDR, "more", "")
-    assert made["metadata"]["finalizers"] == [FINALIZER]
+    assert made["metadata"]["finalizers"] == [FINALIZER_SERVICE_CIDR]
     ready = condition_of(made, "Ready")
     assert (ready["status"], ready["reason"]) == ("True", "")
 

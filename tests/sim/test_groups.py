@@ -6,13 +6,14 @@ import json
 import pytest
 
 from kajitori.api.kinds.core import NODE, POD
+from kajitori.api.well_known import LABEL_ZONE
 from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of
 from kajitori.client.cache import Cache
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.behaviour import RUNS_FOR
-from kajitori.sim.groups import ZONE, checked_nodes, shapes_of
+from kajitori.sim.groups import checked_nodes, shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.simulated import simulated_cluster
@@ -22,7 +23,7 @@ GPUS = {"name": "gpu", "count": 3, "cpu": 64, "gpus": 2.5, "zones": ["a", "b"], 
 
 def test_a_group_gives_names_capacity_zones_and_taints():
     shapes = shapes_of([GPUS, {"name": "small"}])
-    assert [(each.name, each.labels.get(ZONE)) for each in shapes] == [
+    assert [(each.name, each.labels.get(LABEL_ZONE)) for each in shapes] == [
         ("simulated-gpu-1", "a"),
         ("simulated-gpu-2", "b"),
         ("simulated-gpu-3", "a"),

@@ -12,9 +12,9 @@ from pathlib import Path
 PACKAGE = Path("src/kajitori")
 PLATFORMS = ("darwin", "win32")
 LINUX_ONLY = (
-    *("backup/", "etcd/", "images/", "kubelet/", "network/", "nodes/", "sandbox/"),
+    *("cluster/backup/", "cluster/etcd/", "cluster/nodes/", "cluster/sandbox/", "images/", "kubelet/", "network/"),
     *("app/commands/doctor.py", "app/commands/sandboxed.py", "app/test_cluster/containers.py"),
-    *("host/doctor.py", "host/kernel_checks.py", "kit/mounts.py", "supervisor/forking.py"),
+    *("cluster/host/doctor.py", "cluster/host/kernel_checks.py", "kit/mounts.py", "cluster/supervisor/forking.py"),
     # --apiserver-processes
     *("apiserver/http/handover.py", "apiserver/workers/", "app/components/apiserver_pool.py", "kit/shared_numbers.py"),
 )

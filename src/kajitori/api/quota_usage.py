@@ -12,6 +12,7 @@ from kajitori.api.times import parse_timestamp
 from kajitori.api.validation.resources import is_pod_level
 from kajitori.api.values import quantity
 from kajitori.api.values.quantity import Quantity
+from kajitori.api.well_known import ANNOTATION_STORAGE_CLASS
 
 Kind = tuple[str, str]
 """Group and plural."""
@@ -25,7 +26,6 @@ DEVICE_CLASSES = ("resource.k8s.io", "deviceclasses")
 _BY_DEVICE_CLASS = ".deviceclass.resource.k8s.io/devices"
 _DEVICES_MAX = 32
 """The most devices that a request for all devices can get. It is counted as this worst case."""
-_OLD_STORAGE_CLASS = "volume.beta.kubernetes.io/storage-class"
 # Kinds that a quota can also count by their plain name.
 _BARE_COUNTS = frozenset(
     (
@@ -187,7 +187,7 @@ def _claim(claim: Object) -> Usage:
     usage = {"requests.storage": quantity.parse(text)} if text else {}
     if allocated := ((claim.get("status") or {}).get("allocatedResources") or {}).get("storage"):
         _raise(usage, {"requests.storage": quantity.parse(allocated)})
-    named = (claim["metadata"].get("annotations") or {}).get(_OLD_STORAGE_CLASS)
+    named = (claim["metadata"].get("annotations") or {}).get(ANNOTATION_STORAGE_CLASS)
     if storage_class := named or claim["spec"].get("storageClassName"):
         head = f"{storage_class}.storageclass.storage.k8s.io/"
         usage |= {f"{head}{name}": amount for name, amount in usage.items()}

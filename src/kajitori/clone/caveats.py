@@ -10,13 +10,14 @@ from kajitori.api.meta import controller_of, namespace_of, uid_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.pod_claims import claims_of
 from kajitori.api.objects.pods import is_active
+from kajitori.api.well_known import NO_PROVISIONER
 from kajitori.clone.inventory import Inventory
 from kajitori.clone.report import Action
 from kajitori.clone.revisions import by_controller
 from kajitori.controllers.replicas import replicas_of
 
 _CONTROLLERS = (DAEMON_SET, JOB, NODE, REPLICA_SET, REPLICATION_CONTROLLER, STATEFUL_SET)
-_PROVISIONERS = (local_path.PROVISIONER, "kubernetes.io/no-provisioner")
+_PROVISIONERS = (local_path.PROVISIONER, NO_PROVISIONER)
 
 
 def note_caveats(inventory: Inventory) -> None:

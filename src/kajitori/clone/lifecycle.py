@@ -7,22 +7,33 @@ from kajitori.api.kinds.batch import CRON_JOB, JOB
 from kajitori.api.kinds.core import NAMESPACE
 from kajitori.api.meta import condition_is, is_deleting, uid_of
 from kajitori.api.objects import resource_claims
+from kajitori.api.well_known import (
+    ANNOTATION_ADMINISTRATORS_BOUND,
+    FINALIZER_PV_PROTECTION,
+    FINALIZER_PVC_PROTECTION,
+    FINALIZER_SERVICE_CIDR,
+    FINALIZER_VAC_PROTECTION,
+)
 from kajitori.clone.inventory import Inventory
-from kajitori.controllers import service_cidrs
 from kajitori.controllers.garbage.graph import FOREGROUND, ORPHAN
 from kajitori.controllers.job import pods as job_pods
-from kajitori.controllers.volumes.protection import ATTRIBUTES_FINALIZER, CLAIM_FINALIZER, VOLUME_FINALIZER
 
 NOT_COPIED = "not-copied.kajitori.dev/v1"
 """The apiVersion in references to owners that are not in the copy. The garbage collector never deletes the dependents
 of a kind that is not served, and `kubectl drain` still sees that a pod has a controller."""
 _HANDLED = frozenset(
     {
-        *(FOREGROUND, ORPHAN, CLEANUP_FINALIZER, ATTRIBUTES_FINALIZER, CLAIM_FINALIZER, VOLUME_FINALIZER),
-        *(job_pods.FINALIZER, pod_groups.FINALIZER, resource_claims.FINALIZER, service_cidrs.FINALIZER),
+        *(
+            FOREGROUND,
+            ORPHAN,
+            CLEANUP_FINALIZER,
+            FINALIZER_VAC_PROTECTION,
+            FINALIZER_PVC_PROTECTION,
+            FINALIZER_PV_PROTECTION,
+        ),
+        *(job_pods.FINALIZER, pod_groups.FINALIZER, resource_claims.FINALIZER, FINALIZER_SERVICE_CIDR),
     }
 )
-_ADMINISTRATORS_BOUND = "kajitori.dev/administrators-bound"
 
 
 def keep_dependents(inventory: Inventory) -> None:
@@ -64,4 +75,4 @@ def stop_timers(inventory: Inventory) -> None:
 def forget_bootstrap(inventory: Inventory) -> None:
     """In a copy of a Kajitori cluster, this annotation would keep the new administrator from getting permissions."""
     if system := inventory.get(NAMESPACE, "kube-system"):
-        (system["metadata"].get("annotations") or {}).pop(_ADMINISTRATORS_BOUND, None)
+        (system["metadata"].get("annotations") or {}).pop(ANNOTATION_ADMINISTRATORS_BOUND, None)

@@ -6,16 +6,15 @@ from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.machines import MACHINE_IP, SIMULATED
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import containers_of, is_ready, is_terminal, node_name, phase
+from kajitori.api.well_known import TAINT_NOT_READY, TAINT_UNREACHABLE
 from kajitori.clone.inventory import Inventory
 from kajitori.controllers.nodes.eviction import pod_toleration_s
-from kajitori.controllers.nodes.health import NOT_READY as NOT_READY_TAINT
-from kajitori.controllers.nodes.health import UNREACHABLE as UNREACHABLE_TAINT
 from kajitori.sim.adoption import ADOPT, FAKE
 from kajitori.sim.node import FAILURE, NOT_READY, UNREACHABLE, failure_of
 from kajitori.sim.pods import HELD, held_version
 
 _FAILURES = {"False": NOT_READY, "Unknown": UNREACHABLE}
-_TAINTS = {NOT_READY: NOT_READY_TAINT, UNREACHABLE: UNREACHABLE_TAINT}
+_TAINTS = {NOT_READY: TAINT_NOT_READY, UNREACHABLE: TAINT_UNREACHABLE}
 _STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
 
 

@@ -9,10 +9,11 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, annotations_of, controller_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import is_active
 from kajitori.api.resource import Resource
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH, LABEL_POD_TEMPLATE_HASH
 from kajitori.clone.inventory import Inventory
 from kajitori.controllers.daemonset.controller import GENERATION_ANNOTATION, GENERATION_LABEL
-from kajitori.controllers.deployment.revisions import HASH_LABEL, by_age, make_replica_set, revision_of, same_template
-from kajitori.controllers.history import POD_HASH_LABEL, REVISION_HASH_LABEL, find_current, make_revision, snapshot
+from kajitori.controllers.deployment.revisions import by_age, make_replica_set, revision_of, same_template
+from kajitori.controllers.history import REVISION_HASH_LABEL, find_current, make_revision, snapshot
 
 EARLIER = "kajitori.dev/earlier-revision"
 """The annotation that tells the template of an old ReplicaSet from the present one, where nothing else does."""
@@ -50,7 +51,7 @@ def _add_replica_sets(inventory: Inventory, pods: dict[str, list[Object]]) -> No
     """From the references of their pods. The set with the newest pod counts as the current one."""
     revisions = Counter[str]()
     for own in sorted(pods.values(), key=lambda own: own[-1]["metadata"]["creationTimestamp"]):
-        reference, digest = controller_of(own[0]) or {}, labels_of(own[0]).get(HASH_LABEL)
+        reference, digest = controller_of(own[0]) or {}, labels_of(own[0]).get(LABEL_POD_TEMPLATE_HASH)
         name, namespace = reference["name"], namespace_of(own[0])
         if reference["kind"] != REPLICA_SET.kind or inventory.get(REPLICA_SET, name, namespace) or not digest:
             continue
@@ -61,8 +62,8 @@ def _add_replica_sets(inventory: Inventory, pods: dict[str, list[Object]]) -> No
             made["metadata"] |= {"name": name, "uid": reference["uid"]}
             spec = made["spec"]
             for labels in (made["metadata"]["labels"], spec["selector"]["matchLabels"]):
-                labels[HASH_LABEL] = digest
-            spec["template"]["metadata"]["labels"][HASH_LABEL] = digest
+                labels[LABEL_POD_TEMPLATE_HASH] = digest
+            spec["template"]["metadata"]["labels"][LABEL_POD_TEMPLATE_HASH] = digest
             inventory.add(REPLICA_SET, _ADDED, made)
 
 
@@ -80,7 +81,10 @@ def _match_revision(inventory: Inventory, owner: Object, past: list[Object], pod
             current["data"] = snapshot(owner)
             inventory.changed(current, "current revisions have their workload's template as this version reads it")
     elif name and inventory.get(CONTROLLER_REVISION, name, namespace_of(owner)) is None:
-        label, number = POD_HASH_LABEL if is_daemon else REVISION_HASH_LABEL, past[-1]["revision"] + 1 if past else 1
+        label, number = (
+            LABEL_CONTROLLER_REVISION_HASH if is_daemon else REVISION_HASH_LABEL,
+            past[-1]["revision"] + 1 if past else 1,
+        )
         made = make_revision(copy.deepcopy(owner), number, None, label)
         made["metadata"]["name"], made["metadata"]["labels"][label] = name, digest
         inventory.add(CONTROLLER_REVISION, _ADDED, made)
@@ -91,4 +95,4 @@ def _daemon_hash(daemonset: Object, pods: list[Object]) -> str:
     status, generation = daemonset.get("status") or {}, annotations_of(daemonset).get(GENERATION_ANNOTATION)
     is_updated = status.get("updatedNumberScheduled", 0) >= status.get("currentNumberScheduled", 0)
     current = [pod for pod in pods if is_updated or labels_of(pod).get(GENERATION_LABEL) == generation]
-    return labels_of(current[-1]).get(POD_HASH_LABEL, "") if current else ""
+    return labels_of(current[-1]).get(LABEL_CONTROLLER_REVISION_HASH, "") if current else ""

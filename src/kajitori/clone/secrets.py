@@ -8,6 +8,12 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from kajitori.api.kinds.core import SECRET
 from kajitori.api.meta import Object
+from kajitori.api.well_known import (
+    ANNOTATION_SERVICE_ACCOUNT_NAME,
+    ANNOTATION_SERVICE_ACCOUNT_UID,
+    SECRET_BOOTSTRAP_TOKEN,
+    SECRET_SERVICE_ACCOUNT_TOKEN,
+)
 from kajitori.clone.inventory import Inventory
 
 PLACEHOLDER = "redacted"
@@ -17,7 +23,7 @@ _HARMLESS = frozenset(
     {
         *("meta.helm.sh/release-name", "meta.helm.sh/release-namespace", "helm.sh/resource-policy"),
         *("helm.sh/hook", "helm.sh/hook-delete-policy", "helm.sh/hook-weight"),
-        *("kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"),
+        *(ANNOTATION_SERVICE_ACCOUNT_NAME, ANNOTATION_SERVICE_ACCOUNT_UID),
     }
 )
 """The annotations that stay. kubectl and many other tools keep a copy of the whole Secret in one of their own."""
@@ -29,11 +35,11 @@ def encoded(text: str | bytes) -> str:
 
 def redact(inventory: Inventory) -> None:
     for secret in inventory.of(SECRET):
-        if secret.get("type") == "bootstrap.kubernetes.io/token":
+        if secret.get("type") == SECRET_BOOTSTRAP_TOKEN:
             inventory.leave_out(SECRET, secret, "bootstrap tokens")
             continue
         data = (secret.pop("data", None) or {}) | dict.fromkeys(secret.pop("stringData", None) or (), "")
-        if secret.get("type") == "kubernetes.io/service-account-token":
+        if secret.get("type") == SECRET_SERVICE_ACCOUNT_TOKEN:
             data = {}  # the API server fills in a token of its own
         if data:
             replacements = _BY_KEY | _key_pair(data.get("tls.crt", ""))

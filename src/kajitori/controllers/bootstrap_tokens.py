@@ -13,10 +13,10 @@ from collections.abc import Iterable
 from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of
 from kajitori.api.times import parse_timestamp
+from kajitori.api.well_known import SECRET_BOOTSTRAP_TOKEN
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
 
-TYPE = "bootstrap.kubernetes.io/token"
 NAMESPACE, PREFIX = "kube-system", "bootstrap-token-"
 CLUSTER_INFO = ObjectKey("kube-public", "cluster-info")
 SIGNATURE, SIGNED = "jws-kubeconfig-", "kubeconfig"
@@ -31,7 +31,7 @@ def field_of(secret: Object, name: str) -> str:
 
 
 def is_token(secret: Object) -> bool:
-    return secret.get("type") == TYPE and namespace_of(secret) == NAMESPACE
+    return secret.get("type") == SECRET_BOOTSTRAP_TOKEN and namespace_of(secret) == NAMESPACE
 
 
 def expires_at_s(secret: Object) -> float | None:

@@ -18,6 +18,7 @@ from kajitori.api.meta import (
 )
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.hashing import template_hash
 from kajitori.controllers.ownership import claim
@@ -25,8 +26,6 @@ from kajitori.controllers.templates import make_equal_pods
 
 REVISION_HASH_LABEL = "controller.kubernetes.io/hash"
 """The label of a StatefulSet's revisions."""
-POD_HASH_LABEL = "controller-revision-hash"
-"""The label of both kinds' pods, and of a DaemonSet's revisions."""
 _NAME_LENGTH_MAX = 223
 
 
@@ -47,7 +46,7 @@ def template_of(revision: Object) -> Object:
 
 
 def pod_hash(revision: Object) -> str:
-    return labels_of(revision).get(POD_HASH_LABEL) or name_of(revision).rpartition("-")[2]
+    return labels_of(revision).get(LABEL_CONTROLLER_REVISION_HASH) or name_of(revision).rpartition("-")[2]
 
 
 def make_revision(owner: Object, number: int, collisions: int | None, hash_label: str) -> Object:

@@ -10,10 +10,14 @@ from collections.abc import Iterable, Iterator
 from kajitori.api.kinds.core import CONFIG_MAP, POD, SECRET, SERVICE_ACCOUNT
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, labels_of, name_of, namespace_of
 from kajitori.api.times import parse_timestamp, timestamp
+from kajitori.api.well_known import (
+    ANNOTATION_SERVICE_ACCOUNT_NAME,
+    ANNOTATION_SERVICE_ACCOUNT_UID,
+    SECRET_SERVICE_ACCOUNT_TOKEN,
+)
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
 
-TYPE = "kubernetes.io/service-account-token"
 TRACKING = ObjectKey("kube-system", "kube-apiserver-legacy-service-account-token-tracking")
 LAST_USED, INVALID_SINCE = "kubernetes.io/legacy-token-last-used", "kubernetes.io/legacy-token-invalid-since"
 CHECK_INTERVAL_S = 24 * 3600.0
@@ -81,7 +85,7 @@ class LegacyTokenCleaner(Controller):
         found = []
         for secret in self.secrets.list():
             made_s, used = parse_timestamp(secret["metadata"]["creationTimestamp"]), labels_of(secret).get(LAST_USED)
-            if secret.get("type") != TYPE or is_deleting(secret) or made_s >= before_s:
+            if secret.get("type") != SECRET_SERVICE_ACCOUNT_TOKEN or is_deleting(secret) or made_s >= before_s:
                 continue
             if used and ((used_s := day_s(used)) is None or used_s + _DAY_S > before_s):
                 continue
@@ -97,9 +101,9 @@ class LegacyTokenCleaner(Controller):
         """Whether the token was generated automatically: only such Secrets are listed in the account."""
         annotations = annotations_of(secret)
         account = self.accounts.get(
-            ObjectKey(namespace_of(secret), annotations.get("kubernetes.io/service-account.name", ""))
+            ObjectKey(namespace_of(secret), annotations.get(ANNOTATION_SERVICE_ACCOUNT_NAME, ""))
         )
-        uid = annotations.get("kubernetes.io/service-account.uid")
+        uid = annotations.get(ANNOTATION_SERVICE_ACCOUNT_UID)
         return (
             account is not None
             and uid in (None, account["metadata"]["uid"])

@@ -24,13 +24,13 @@ from kajitori.api.meta import (
     namespace_of,
     set_condition,
 )
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL, SERVES_INGRESS, STREAM_PORTS, machine_addresses
+from kajitori.api.objects.machines import SERVES_INGRESS, STREAM_PORTS, machine_addresses
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE, LABEL_SERVICE_NAME
 from kajitori.configuration.support import Support
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
-from kajitori.controllers.endpoints.slices import SERVICE_NAME_LABEL
 from kajitori.controllers.service_fields import annotations_in, is_internal
 
 SERVED = LOAD_BALANCER_CONDITION
@@ -68,7 +68,7 @@ def machines(nodes: Iterable[Object], family: str = "IPv4") -> list[Machine]:
     for address, node in ready:
         by_address[address].add(name_of(node))
     serving = {address for address, node in ready if SERVES_INGRESS in annotations_of(node)}
-    servers = {address for address, node in found if CONTROL_PLANE_LABEL in labels_of(node)}
+    servers = {address for address, node in found if LABEL_ROLE_CONTROL_PLANE in labels_of(node)}
     return [
         Machine(address, frozenset(names), address in serving, address in servers)
         for address, names in sorted(by_address.items())
@@ -123,7 +123,7 @@ def _index(service: Object) -> Iterable[str]:
 
 
 def _service_of(piece: Object) -> tuple[str, ...]:
-    name = labels_of(piece).get(SERVICE_NAME_LABEL)
+    name = labels_of(piece).get(LABEL_SERVICE_NAME)
     return (f"{namespace_of(piece)}/{name}",) if name else ()
 
 
@@ -165,7 +165,7 @@ class LoadBalancerController(Controller):
 
     def _local(self, piece: Object) -> Iterable[ObjectKey]:
         """The Service of a slice, if its addresses depend on where its pods are."""
-        key = ObjectKey(namespace_of(piece), labels_of(piece).get(SERVICE_NAME_LABEL, ""))
+        key = ObjectKey(namespace_of(piece), labels_of(piece).get(LABEL_SERVICE_NAME, ""))
         service = self.services.get(key)
         return (key,) if service and is_ours(service) and _is_local(service) else ()
 

@@ -6,11 +6,11 @@ from ipaddress import ip_address, ip_network
 from kajitori.api.kinds.networking import IP_ADDRESS, SERVICE_CIDR
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, set_condition
 from kajitori.api.times import parse_timestamp, timestamp
+from kajitori.api.well_known import FINALIZER_SERVICE_CIDR, LABEL_IP_ADDRESS_MANAGED_BY
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
 
-FINALIZER = "networking.k8s.io/service-cidr-finalizer"
-MANAGED_BY = ("ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io")
+MANAGED_BY = (LABEL_IP_ADDRESS_MANAGED_BY, "ipallocator.k8s.io")
 """The label of addresses that the API server assigned; other addresses do not keep a range."""
 LEAVING_S = 10.0
 """The time that a range is kept after its deletion began, so that no API server still assigns addresses from it."""
@@ -57,16 +57,16 @@ class ServiceCidrController(Controller):
             return None
         finalizers = list(cidr["metadata"].get("finalizers") or ())
         if not is_deleting(cidr):
-            if FINALIZER not in finalizers:
-                cidr = await self._set_finalizers(cidr, [*finalizers, FINALIZER])
+            if FINALIZER_SERVICE_CIDR not in finalizers:
+                cidr = await self._set_finalizers(cidr, [*finalizers, FINALIZER_SERVICE_CIDR])
             await self._report(cidr, READY)
         elif is_needed(cidr, self.cidrs.list(), self.addresses.list()):
             await self._report(cidr, HELD)
-        elif FINALIZER in finalizers:
+        elif FINALIZER_SERVICE_CIDR in finalizers:
             left_s = parse_timestamp(cidr["metadata"]["deletionTimestamp"]) + LEAVING_S - self.clock.now()
             if left_s > 0:
                 return left_s
-            await self._set_finalizers(cidr, [f for f in finalizers if f != FINALIZER])
+            await self._set_finalizers(cidr, [f for f in finalizers if f != FINALIZER_SERVICE_CIDR])
         return None
 
     async def _set_finalizers(self, cidr: Object, finalizers: list[str]) -> Object:

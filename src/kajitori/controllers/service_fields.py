@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
 from kajitori.api.meta import Object, annotations_of
+from kajitori.api.well_known import ANNOTATION_TOPOLOGY_HINTS, ANNOTATION_TOPOLOGY_MODE
 from kajitori.configuration.support import Entry, Support, ignored, implemented, rejected
 
 _CLOUD = "service.beta.kubernetes.io/"
@@ -25,7 +26,7 @@ FIELDS: dict[str, Entry] = {
         *("type", "ports", "selector", "clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "externalIPs"),
         *("externalName", "sessionAffinity", "sessionAffinityConfig", "internalTrafficPolicy", "trafficDistribution"),
         *("publishNotReadyAddresses", "healthCheckNodePort", "allocateLoadBalancerNodePorts"),
-        *("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints"),
+        *(ANNOTATION_TOPOLOGY_MODE, ANNOTATION_TOPOLOGY_HINTS),
     ),
     **implemented(
         "with `Local`, only machines with ready pods; a Service without any keeps its addresses, or gets all",

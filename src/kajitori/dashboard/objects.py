@@ -7,6 +7,7 @@ from kajitori.api.errors import NotAcceptable
 from kajitori.api.meta import Object, annotations_of, controller_of, uid_of
 from kajitori.api.redaction import redacted
 from kajitori.api.selectors import from_label_selector, from_label_set
+from kajitori.api.well_known import ANNOTATION_REVISION
 from kajitori.client.blocking import DISCOVERY, kinds_of
 from kajitori.dashboard.capacity import limits_of
 from kajitori.dashboard.cluster import Cluster
@@ -15,7 +16,6 @@ from kajitori.dashboard.health import health_of
 from kajitori.dashboard.params import Params, Target
 
 _SENTENCE_END = re.compile(r"(?<=\.) (?=[A-Z])")
-_REVISION = "deployment.kubernetes.io/revision"
 
 
 async def kinds(cluster: Cluster, _: Params) -> list[Object]:
@@ -59,7 +59,7 @@ async def revisions(cluster: Cluster, params: Params) -> list[Object]:
     for each in listed["items"] or ():
         if (controller_of(each) or {}).get("uid") == uid_of(owner):
             template = each.get("data", each)["spec"]["template"]
-            number = each.get("revision") or annotations_of(each).get(_REVISION, "")
+            number = each.get("revision") or annotations_of(each).get(ANNOTATION_REVISION, "")
             images = [container.get("image", "") for container in template["spec"]["containers"]]
             if str(number).isdecimal():
                 found.append({"revision": int(number), "images": images, "time": each["metadata"]["creationTimestamp"]})

@@ -7,13 +7,13 @@ from typing import Any
 import orjson
 
 from kajitori.api.meta import Object
+from kajitori.api.well_known import ANNOTATION_LAST_APPLIED
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.history.objects import is_of_status
 from kajitori.kit.terminal import printable
 
 _VALUE_MAX, _LINES_MAX = 200, 40
-_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-_APPLIED = f'metadata.annotations["{_LAST_APPLIED}"]'
+_APPLIED = f'metadata.annotations["{ANNOTATION_LAST_APPLIED}"]'
 _SET_BY_SERVER = frozenset(
     {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"}
 )
@@ -58,7 +58,9 @@ def _content(change: Object, with_status: bool, *, is_whole: bool) -> list[str]:
     if not (obj := change.get("before") or change.get("after")):
         return ["its content is no longer known"]
     metadata = {field: value for field, value in obj["metadata"].items() if field not in _SET_BY_SERVER}
-    annotations = {key: value for key, value in metadata.pop("annotations", {}).items() if key != _LAST_APPLIED}
+    annotations = {
+        key: value for key, value in metadata.pop("annotations", {}).items() if key != ANNOTATION_LAST_APPLIED
+    }
     shown = {field: value for field, value in obj.items() if with_status or field != "status"}
     shown["metadata"] = metadata | ({"annotations": annotations} if annotations else {})
     lines = dump_yaml(shown).decode().rstrip("\n").split("\n")

@@ -12,7 +12,8 @@ from functools import partial
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE, POD, SERVICE
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.objects.pods import MIRROR, is_terminal
+from kajitori.api.objects.pods import is_terminal
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType
@@ -270,7 +271,7 @@ class Kubelet:
             self._csi.node_changed(node)
 
     def _pod_changed(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
-        if MIRROR in annotations_of(pod):
+        if ANNOTATION_MIRROR_POD in annotations_of(pod):
             if self._static is not None:
                 self._static.mirrored(kind, pod)
             return

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from kajitori.api.objects.gpus import GPU_MODEL, WHOLE
-from kajitori.sim.groups import ZONE
+from kajitori.api.well_known import LABEL_ZONE
 
 Labels = Mapping[str, str]
 _new = tuple.__new__
@@ -127,7 +127,7 @@ class SpeedTable:
 
     def __call__(self, job: Job, nodes: Sequence[Labels]) -> float:
         speed = min(self.gpu_models.get(node.get(GPU_MODEL, ""), 1.0) for node in nodes) if job.gpus else 1.0
-        if len({node.get(ZONE) for node in nodes}) > 1:
+        if len({node.get(LABEL_ZONE) for node in nodes}) > 1:
             return speed * self.across_zones
         return speed * self.across_nodes if len(set(job.nodes)) > 1 else speed
 

@@ -17,13 +17,14 @@ from kajitori.api.metadata import validate_labels
 from kajitori.api.objects.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
 from kajitori.api.objects.machines import SIMULATED_PREFIX
 from kajitori.api.values.quantity import canonical, milli
+from kajitori.api.well_known import LABEL_ZONE
 from kajitori.configuration.lines import read_text, read_yaml, with_lines
 from kajitori.configuration.section import Section
 from kajitori.sim.devices import read_devices
 
 NAME_PREFIX = SIMULATED_PREFIX
 CAPACITY = {"cpu": "4", "memory": "32Gi", "ephemeral-storage": "100Gi", "pods": "110"}
-GROUP, ZONE = "kajitori.dev/node-group", "topology.kubernetes.io/zone"
+GROUP = "kajitori.dev/node-group"
 NODES_MAX = 50_000
 FIELDS = (
     *("name", "count", "cpu", "memory", "pods", "gpus", "gpuModel", "resources", "labels", "zones", "taints"),
@@ -97,7 +98,9 @@ def read_groups(groups: Iterable[Section], prefix: str = "") -> list[NodeShape]:
         shape = NodeShape("", _capacity(group), {GROUP: name, **_labels(group)}, _taints(group))
         shape = replace(shape, csi_drivers=_csi_drivers(group))
         shape = replace(shape, devices=read_devices(group.sections("devices")))
-        zoned = [{**shape.labels, **checked_labels(group, "zones", {ZONE: zone})} for zone in group.texts("zones")]
+        zoned = [
+            {**shape.labels, **checked_labels(group, "zones", {LABEL_ZONE: zone})} for zone in group.texts("zones")
+        ]
         for number in range(count):
             labels = zoned[number % len(zoned)] if zoned else shape.labels
             shapes.append(replace(shape, name=f"{prefix}{name}-{number + 1}", labels=labels))

@@ -10,6 +10,7 @@ from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.objects.node_fit import declared_features
 from kajitori.api.times import micro_timestamp, timestamp
+from kajitori.api.well_known import LABEL_ARCH, LABEL_HOSTNAME, LABEL_INSTANCE_TYPE, LABEL_OS
 from kajitori.kit.version import served_version
 from kajitori.sim.groups import CAPACITY as CAPACITY
 from kajitori.sim.groups import NAME_PREFIX as NAME_PREFIX
@@ -53,10 +54,10 @@ def new_node(number: int, *, tainted: bool, shape: NodeShape | None = None) -> O
     shape = shape or NodeShape(node_name(number))
     name = shape.name
     labels = {
-        "kubernetes.io/hostname": name,
-        "kubernetes.io/os": "linux",
-        "kubernetes.io/arch": "amd64",
-        "node.kubernetes.io/instance-type": "simulated",
+        LABEL_HOSTNAME: name,
+        LABEL_OS: "linux",
+        LABEL_ARCH: "amd64",
+        LABEL_INSTANCE_TYPE: "simulated",
         **shape.labels,
         SIMULATED: "true",
     }

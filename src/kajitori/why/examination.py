@@ -8,12 +8,13 @@ from dataclasses import replace
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, controller_of, is_deleting, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import node_name, phase
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.why.check import Check, Rank, checks_for
 from kajitori.why.explanation import STATES, Cause, Explanation, Ref
 from kajitori.why.facts.claims import claim_names
 from kajitori.why.facts.containers import containers, has_restarted
 from kajitori.why.facts.scheduling import decision_of, is_unscheduled, rejection_of
-from kajitori.why.facts.status import REVISION_LABEL, is_healthy, status_of, summary_of
+from kajitori.why.facts.status import is_healthy, status_of, summary_of
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.related import can_do_without, dependencies
 from kajitori.why.view import Unreadable, View
@@ -140,7 +141,7 @@ class Examination:
         with suppress(Unreadable):
             node = await view.get(core.NODE, node_name(pod))
             lost_node = "" if node and condition_is(node, "Ready") else node_name(pod)
-        place = lost_node, rejection_of(pod).startswith("pod group"), labels_of(pod).get(REVISION_LABEL)
+        place = lost_node, rejection_of(pod).startswith("pod group"), labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH)
         return (
             owner,
             phase(pod),

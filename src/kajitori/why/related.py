@@ -7,6 +7,7 @@ from kajitori.api.kinds import apps, autoscaling, batch, core, discovery, networ
 from kajitori.api.meta import Object, condition_is, controller_of, is_deleting, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import is_active
 from kajitori.api.selectors import from_label_selector
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.addresses import addresses_of
 from kajitori.why.facts.claims import users_of
@@ -113,7 +114,7 @@ async def _of_others(obj: Object, view: View) -> list[Object]:
         resource = await view.kind(target.get("apiVersion", "").rpartition("/")[0], target["kind"])
         found = await view.get(resource, target["name"], namespace) if resource else None
     elif is_a(obj, core.ENDPOINTS, discovery.ENDPOINT_SLICE):
-        found = await view.get(core.SERVICE, labels_of(obj).get("kubernetes.io/service-name", name_of(obj)), namespace)
+        found = await view.get(core.SERVICE, labels_of(obj).get(LABEL_SERVICE_NAME, name_of(obj)), namespace)
     return [found] if found else []
 
 

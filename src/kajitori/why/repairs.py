@@ -9,13 +9,14 @@ from typing import Any, NamedTuple
 
 from kajitori.api.kinds import apps, batch, core
 from kajitori.api.meta import Object, controller_of, namespace_of
+from kajitori.api.well_known import LABEL_JOB_CONTROLLER_UID
 from kajitori.why.explanation import Ref
 from kajitori.why.kinds import is_a, is_custom
 from kajitori.why.view import View
 
 Edit = Callable[[Object], object]
 """Changes a copy of a document in place. It may raise LookupError if the document lacks what it is to change."""
-_JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
+_JOB_LABELS = ("controller-uid", LABEL_JOB_CONTROLLER_UID)
 
 
 class Command(NamedTuple):

@@ -6,6 +6,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of
 from kajitori.api.objects.pods import containers_of, is_ready, is_terminal, phase
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.network.envoy.resources.clusters import Backend, Upstream, find_upstream, ready_addresses
 from kajitori.network.policy.documents import Direction
 from kajitori.why.chain import Hop, State
@@ -13,7 +14,6 @@ from kajitori.why.policies import End, policy_hop
 from kajitori.why.reader import Reader
 
 _PODS_MAX = 3
-_SERVICE_NAME = "kubernetes.io/service-name"
 
 
 class _Unread(Exception):
@@ -67,7 +67,7 @@ async def _endpoint_hops(
     reader: Reader, upstream: Upstream, selector: str, target: int | str, client: str
 ) -> list[Hop]:
     namespace, name = upstream.key
-    slices = await reader.listed(discovery.ENDPOINT_SLICE, namespace, f"{_SERVICE_NAME}={name}")
+    slices = await reader.listed(discovery.ENDPOINT_SLICE, namespace, f"{LABEL_SERVICE_NAME}={name}")
     if slices is None:
         return [Hop("EndpointSlice", namespace, "", "unknown", "Forbidden", "you may not list them")]
     ready = dict(ready_addresses(upstream, slices))

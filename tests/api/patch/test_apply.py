@@ -11,10 +11,11 @@ from kajitori.api.kinds.apps import DEPLOYMENT
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.kinds.flowcontrol import PRIORITY_LEVEL_CONFIGURATION
 from kajitori.api.meta import Object
-from kajitori.api.patch.apply import LAST_APPLIED, apply
+from kajitori.api.patch.apply import apply
 from kajitori.api.patch.configuration import check_configuration, untyped
 from kajitori.api.patch.managed_fields import update
 from kajitori.api.resource import Resource
+from kajitori.api.well_known import ANNOTATION_LAST_APPLIED
 
 T1, T2 = "2026-01-01T00:00:01Z", "2026-01-01T00:00:02Z"
 
@@ -195,11 +196,11 @@ def test_untracked_fields_belong_to_before_first_apply() -> None:
 
 def test_kubectl_takes_over_its_client_side_apply() -> None:
     annotation = orjson.dumps(config_map(a="1")).decode()
-    live = config_map({"annotations": {LAST_APPLIED: annotation}}, a="1")
+    live = config_map({"annotations": {ANNOTATION_LAST_APPLIED: annotation}}, a="1")
     update(CONFIG_MAP, live, None, "kubectl-client-side-apply", T1)
     obj = applied(live, config_map(a="2"), "kubectl")
     assert obj["data"] == {"a": "2"}
-    assert orjson.loads(obj["metadata"]["annotations"][LAST_APPLIED]) == config_map(a="2")
+    assert orjson.loads(obj["metadata"]["annotations"][ANNOTATION_LAST_APPLIED]) == config_map(a="2")
     with pytest.raises(Conflict):
         applied(live, config_map(a="2"), "other")
 
@@ -499,7 +500,9 @@ def test_numeric_list_keys_are_normalized_and_invalid_keys_are_shown() -> None:
 def test_kubectl_conflicts_only_on_fields_outside_its_last_applied_annotation() -> None:
     created = config_map(a="1")
     update(CONFIG_MAP, created, None, "creator", T1)
-    live = config_map({"annotations": {LAST_APPLIED: orjson.dumps(config_map(b="1")).decode()}}, a="1", b="1")
+    live = config_map(
+        {"annotations": {ANNOTATION_LAST_APPLIED: orjson.dumps(config_map(b="1")).decode()}}, a="1", b="1"
+    )
     update(CONFIG_MAP, live, created, "kubectl-client-side-apply", T1)
     with pytest.raises(Conflict) as rejected:
         applied(live, config_map(a="2", b="2"), "kubectl")

@@ -16,16 +16,10 @@ from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import condition_is
 from kajitori.api.times import micro_timestamp
+from kajitori.api.well_known import SIGNER_CLIENT, SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.certificates.node_names import denial_for
-from kajitori.apiserver.certificates.signer import (
-    CLIENT,
-    CSR,
-    KUBELET_CLIENT,
-    KUBELET_SERVING,
-    CertificateSigner,
-    sign_request,
-)
+from kajitori.apiserver.certificates.signer import CSR, CertificateSigner, sign_request
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
@@ -85,7 +79,9 @@ def sign(csr: dict[str, Any]) -> tuple[dict[str, Any], x509.Certificate | None]:
 
 def test_an_approved_serving_request_is_signed_with_its_names() -> None:
     usages = ["server auth", "digital signature"]
-    _, certificate = sign(request(KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"),)))
+    _, certificate = sign(
+        request(SIGNER_KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"),))
+    )
     assert certificate is not None
     names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     assert names.get_values_for_type(x509.DNSName) == ["n1"]
@@ -105,7 +101,7 @@ def test_a_certificate_names_one_user_and_no_uid() -> None:
 
 def test_request_without_key_usages_gets_a_certificate_without_the_extension() -> None:
     """The manual's example has `usages: [client auth]`. OpenSSL rejects a key usage extension without a bit."""
-    _, certificate = sign(request(CLIENT, "jane", ["client auth"], approved=True))
+    _, certificate = sign(request(SIGNER_CLIENT, "jane", ["client auth"], approved=True))
     assert certificate is not None
     with pytest.raises(x509.ExtensionNotFound):
         certificate.extensions.get_extension_for_class(x509.KeyUsage)
@@ -115,16 +111,18 @@ def test_request_without_key_usages_gets_a_certificate_without_the_extension() -
 
 def test_node_client_certificate_renewal_is_auto_approved() -> None:
     usages = ["client auth", "digital signature"]
-    stored, certificate = sign(request(KUBELET_CLIENT, "system:node:n1", usages, approved=False))
+    stored, certificate = sign(request(SIGNER_KUBELET_CLIENT, "system:node:n1", usages, approved=False))
     assert condition_is(stored, "Approved")
     assert certificate is not None
-    stored, certificate = sign(request(KUBELET_CLIENT, "system:node:n2", usages, approved=False))
+    stored, certificate = sign(request(SIGNER_KUBELET_CLIENT, "system:node:n2", usages, approved=False))
     assert not condition_is(stored, "Approved")
     assert certificate is None
 
 
 def test_unsignable_request_fails_with_a_reason() -> None:
-    stored, certificate = sign(request(KUBELET_SERVING, "jane", ["server auth", "digital signature"], approved=True))
+    stored, certificate = sign(
+        request(SIGNER_KUBELET_SERVING, "jane", ["server auth", "digital signature"], approved=True)
+    )
     assert certificate is None
     failed = next(c for c in stored["status"]["conditions"] if c["type"] == "Failed")
     assert failed["message"] == "DNS or IP subjectAltName is required"
@@ -134,7 +132,7 @@ def test_unsignable_request_fails_with_a_reason() -> None:
     ("asked_s", "days"), [(None, 365), (10 * 365 * 86400, 365), (30 * 86400, 30), (600, 600 / 86400)]
 )
 def test_certificate_has_the_requested_duration_up_to_a_year(asked_s: int | None, days: float) -> None:
-    csr = request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
+    csr = request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
     csr["spec"]["expirationSeconds"] = asked_s
     _, certificate = sign(csr)
     assert certificate is not None
@@ -154,7 +152,7 @@ def test_certificate_has_the_requested_duration_up_to_a_year(asked_s: int | None
 def test_kubelet_serving_certificate_has_only_machine_names(name: x509.GeneralName, rejected: str | None) -> None:
     usages = ["server auth", "digital signature"]
     stored, certificate = sign(
-        request(KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"), name))
+        request(SIGNER_KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"), name))
     )
     assert (certificate is None) == (rejected is not None)
     assert [c.get("message") for c in stored["status"]["conditions"] if c["type"] == "Failed"] == [rejected] * bool(
@@ -174,10 +172,10 @@ def test_custom_ca_signs_only_for_its_signer() -> None:
     company = builder.sign(key, hashes.SHA256())
     pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     pair = pki.Pair(company.public_bytes(serialization.Encoding.PEM), pem)
-    cas = {KUBELET_SERVING: lambda: pair}
+    cas = {SIGNER_KUBELET_SERVING: lambda: pair}
     usages = ["server auth", "digital signature"]
-    serving = request(KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"),))
-    client = request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
+    serving = request(SIGNER_KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"),))
+    client = request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
     objects.put(CSR, serving)
     objects.put(CSR, {**client, "metadata": {"name": "client"}})
     signer = CertificateSigner(objects, NodesMayRenew(), lambda: own, clock, cas=cas)
@@ -204,7 +202,9 @@ def test_signing_is_tried_again_when_the_store_fails() -> None:
             return await super().update(*args, **more)
 
     objects = Flaky(clock.now())
-    objects.put(CSR, request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True))
+    objects.put(
+        CSR, request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
+    )
 
     async def scenario() -> None:
         ca = pki.create_ca("kubernetes", clock.now())
@@ -233,7 +233,9 @@ def test_concurrent_signature_or_denial_is_not_overwritten(approved: bool) -> No
 
     clock = VirtualClock()
     objects, ca = Overtaken(clock.now()), pki.create_ca("kubernetes", clock.now())
-    objects.put(CSR, request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=approved))
+    objects.put(
+        CSR, request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=approved)
+    )
     settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock).run)
     found = objects.cached(CSR, "r")
     assert found is not None
@@ -275,7 +277,7 @@ def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
     objects.put(LEASE, {"metadata": {"name": "n1", "namespace": "kube-node-lease"}, "spec": renewed})
     at = {"kajitori.io/server": "192.0.2.1:6443"}
     objects.put(LEASE, {"metadata": {"name": "apiserver-1", "namespace": "kube-system", "annotations": at}, "spec": {}})
-    csr = request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=False)
+    csr = request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=False)
     objects.put(CSR, {**csr, "spec": csr["spec"] | requester})
     settled(objects, clock, CertificateSigner(objects, TokensMayJoin(), lambda: ca, clock).run)
     found = objects.cached(CSR, "r")

@@ -1,10 +1,11 @@
 import asyncio
 
 from kajitori.api.kinds import core
+from kajitori.api.well_known import SECRET_SERVICE_ACCOUNT_TOKEN
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.authn.keyring import SigningKey
 from kajitori.apiserver.authn.service_accounts import TokenIssuer
-from kajitori.apiserver.serviceaccounts.legacy_tokens import TYPE, LegacyTokens
+from kajitori.apiserver.serviceaccounts.legacy_tokens import LegacyTokens
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 
@@ -16,7 +17,7 @@ def test_token_secret_is_populated_and_deleted_with_its_account() -> None:
     account = objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
     annotations = {"kubernetes.io/service-account.name": "app"}
     meta = {"name": "app-token", "namespace": "default", "annotations": annotations}
-    objects.put(core.SECRET, {"metadata": meta, "type": TYPE})
+    objects.put(core.SECRET, {"metadata": meta, "type": SECRET_SERVICE_ACCOUNT_TOKEN})
 
     async def scenario() -> None:
         task = asyncio.ensure_future(LegacyTokens(objects, issuer, lambda: b"CA").run())

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import labels_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.app.components.role_label import label_own_node
 from kajitori.kit.clock import VirtualClock
@@ -22,7 +22,7 @@ def test_the_node_is_labelled_as_soon_as_it_has_registered(tmp_path: Path) -> No
             await clock.settle()
             await client.create(NODE, {"metadata": {"name": "server"}})
             await clock.advance(1.0)
-            assert CONTROL_PLANE_LABEL in labels_of(await client.get(NODE, "server"))
+            assert LABEL_ROLE_CONTROL_PLANE in labels_of(await client.get(NODE, "server"))
             labelling.cancel()
 
     asyncio.run(main())

@@ -6,6 +6,7 @@ import pytest
 from kajitori.api.kinds.apps import DEPLOYMENT, REPLICA_SET
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_of
+from kajitori.api.well_known import ANNOTATION_REVISION
 from kajitori.controllers.deployment import revisions, scaling
 from kajitori.controllers.deployment.controller import DeploymentController
 from kajitori.controllers.deployment.status import Rollout, counters
@@ -141,9 +142,9 @@ def test_hash_is_safe_stable_and_differs_after_a_collision() -> None:
 
 def test_reused_replica_set_records_its_revision_history() -> None:
     used = make_set("s1", 0)
-    used["metadata"]["annotations"] |= {revisions.REVISION: "1"}
+    used["metadata"]["annotations"] |= {ANNOTATION_REVISION: "1"}
     annotations = revisions.annotations_for(make_deployment(), used, 3)
-    assert annotations[revisions.REVISION] == "3"
+    assert annotations[ANNOTATION_REVISION] == "3"
     assert annotations[revisions.REVISION_HISTORY] == "1"
     assert annotations["team"] == "a"
 
@@ -184,7 +185,7 @@ def test_a_rollout_replaces_every_pod_and_is_complete(loops: Any) -> None:
             "observedGeneration": 2,
         }
         assert "unavailableReplicas" not in status
-        assert deployment["metadata"]["annotations"][revisions.REVISION] == "2"
+        assert deployment["metadata"]["annotations"][ANNOTATION_REVISION] == "2"
         progressing, available = condition_of(deployment, "Progressing"), condition_of(deployment, "Available")
         assert progressing is not None and available is not None
         assert (progressing["status"], progressing["reason"]) == ("True", "NewReplicaSetAvailable")
@@ -223,7 +224,7 @@ def test_one_write_updates_revision_progress_and_availability(loops: Any) -> Non
         loops.api.put(DEPLOYMENT, make_deployment(3))
         await loops.settle()
         deployment = loops.api.one(DEPLOYMENT, "web")
-        assert deployment["metadata"]["annotations"] == {"team": "a", revisions.REVISION: "1"}
+        assert deployment["metadata"]["annotations"] == {"team": "a", ANNOTATION_REVISION: "1"}
         assert {c["type"] for c in deployment["status"]["conditions"]} == {"Progressing", "Available"}
         # One update when the ReplicaSet is created, one when its pods are.
         assert [call[0] for call in loops.api.calls if call[1] == "deployments" and call[0] != "list"] == ["update"] * 2
@@ -245,7 +246,7 @@ def test_bad_image_stalls_the_rollout_and_undo_recovers(loops: Any) -> None:
         await rolled_out(loops, 3)
         assert images(loops) == ["v1", "v1", "v1"]
         deployment = loops.api.one(DEPLOYMENT, "web")
-        assert deployment["metadata"]["annotations"][revisions.REVISION] == "3"
+        assert deployment["metadata"]["annotations"][ANNOTATION_REVISION] == "3"
         current = next(rs for rs in loops.api.all(REPLICA_SET) if rs["spec"]["replicas"] == 3)
         assert current["metadata"]["annotations"][revisions.REVISION_HISTORY] == "1"
 
@@ -295,7 +296,7 @@ def test_old_revisions_beyond_the_limit_are_deleted(loops: Any) -> None:
             await rolled_out(loops, 4)
             set_image(loops, image)
         await rolled_out(loops, 6)
-        kept = {rs["metadata"]["annotations"][revisions.REVISION] for rs in loops.api.all(REPLICA_SET)}
+        kept = {rs["metadata"]["annotations"][ANNOTATION_REVISION] for rs in loops.api.all(REPLICA_SET)}
         assert kept == {"3", "4"}
 
     loops.run(LOOPS, scenario)

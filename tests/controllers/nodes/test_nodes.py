@@ -6,9 +6,9 @@ from kajitori.api.errors import Conflict
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import condition_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.interface import Disconnected
 from kajitori.controllers.nodes.eviction import TaintEvictionController, pod_toleration_s
 from kajitori.controllers.nodes.health import taints_for
@@ -390,7 +390,7 @@ def test_a_node_of_the_control_planes_machine_is_labelled_once(loops: Any) -> No
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
         await loops.settle()
-        assert (labels("n1"), labels("n2")) == ({CONTROL_PLANE_LABEL: ""}, {})
+        assert (labels("n1"), labels("n2")) == ({LABEL_ROLE_CONTROL_PLANE: ""}, {})
         loops.api.edit(NODE, "n1", lambda node: node["metadata"].pop("labels"))
         await loops.settle()
         assert labels("n1") == {}

@@ -13,6 +13,7 @@ from kajitori.api.kinds.snapshot_definitions import definitions
 from kajitori.api.kinds.snapshots import GROUP, SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
 from kajitori.api.meta import name_of
 from kajitori.api.objects import local_path
+from kajitori.api.well_known import ANNOTATION_SELECTED_NODE
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.client.events import EventRecorder
@@ -83,7 +84,7 @@ class World:
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
         if snapshot:
             spec["dataSource"] = {"apiGroup": GROUP, "kind": "VolumeSnapshot", "name": snapshot}
-        metadata = {"annotations": {local_path.SELECTED_NODE_ANNOTATION: "n1"}}
+        metadata = {"annotations": {ANNOTATION_SELECTED_NODE: "n1"}}
         await self.add(PERSISTENT_VOLUME_CLAIM, name, namespace, metadata, spec=spec)
 
     async def file(self, claim, namespace="default"):

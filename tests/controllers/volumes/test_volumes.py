@@ -9,6 +9,7 @@ from kajitori.api.kinds.storage import STORAGE_CLASS, VOLUME_ATTRIBUTES_CLASS
 from kajitori.api.objects import local_path
 from kajitori.api.schema.definitions import definitions
 from kajitori.api.times import parse_timestamp
+from kajitori.api.well_known import ANNOTATION_SELECTED_NODE
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.settings import Settings
 from kajitori.controllers.volumes import local_path_fields, volumes
@@ -314,7 +315,7 @@ def local_class(**fields: Any) -> dict[str, Any]:
 
 
 def choose_node(claim: dict[str, Any]) -> None:
-    claim["metadata"].setdefault("annotations", {})[local_path.SELECTED_NODE_ANNOTATION] = "a"
+    claim["metadata"].setdefault("annotations", {})[ANNOTATION_SELECTED_NODE] = "a"
 
 
 def test_a_directory_is_made_where_the_pod_runs_and_removed_with_its_claim(loops: Any) -> None:
@@ -509,7 +510,7 @@ def test_topologies_choose_the_node_and_limits_are_reported_as_ignored(loops: An
 def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays_on_that_machine(loops: Any) -> None:
     def put(name: str, node: str, **spec: Any) -> None:
         claim = make_claim(name=name, storageClassName="local-path", **spec)
-        claim["metadata"]["annotations"] = {local_path.SELECTED_NODE_ANNOTATION: node}
+        claim["metadata"]["annotations"] = {ANNOTATION_SELECTED_NODE: node}
         loops.api.put(PERSISTENT_VOLUME_CLAIM, claim)
 
     def volume_of(name: str) -> dict[str, Any]:

@@ -11,7 +11,8 @@ import pytest
 
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_is
-from kajitori.api.objects.pods import MIRROR, SOURCE, is_critical
+from kajitori.api.objects.pods import SOURCE, is_critical
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.kubelet.pods.static_manifest import BadManifest, static_pod
 from kajitori.testing.node import FakeNode, fake_node
 
@@ -52,7 +53,7 @@ def test_manifest_file_becomes_a_pod_with_a_mirror():
         assert condition_is(mirror, "Ready")
         assert mirror["metadata"]["ownerReferences"][0]["kind"] == "Node"
         (worker,) = node.kubelet.workers.values()
-        assert mirror["metadata"]["annotations"][MIRROR] == worker.state.uid != mirror["metadata"]["uid"]
+        assert mirror["metadata"]["annotations"][ANNOTATION_MIRROR_POD] == worker.state.uid != mirror["metadata"]["uid"]
         assert is_critical(worker.state.pod)
 
     scenario(steps)

@@ -25,6 +25,7 @@ from kajitori.api.kinds.networking import INGRESS, INGRESS_CLASS
 from kajitori.api.meta import Object
 from kajitori.api.objects.ingresses import CONTROLLER, NGINX_PREFIX
 from kajitori.api.resource import Resource
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, ObjectList, WatchEvent, WatchEventType
 from kajitori.kit.clock import SystemClock
@@ -33,7 +34,6 @@ from kajitori.network.envoy.resources.certificates import self_signed
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.gateway.controller import GatewayConfig, Gateways
 from kajitori.network.ingress.controller import IngressConfig, IngressController
-from kajitori.network.sync.service_slices import SERVICE_NAME_LABEL
 from tools.harness.echo import ask
 from tools.harness.measured_cluster import cpu_s, resident_mb
 
@@ -113,7 +113,7 @@ class Exposed:
 
     def _endpoints(self, number: int, last: int) -> None:
         piece = {
-            "metadata": {"labels": {SERVICE_NAME_LABEL: f"s{number}"}},
+            "metadata": {"labels": {LABEL_SERVICE_NAME: f"s{number}"}},
             "addressType": "IPv4",
             "endpoints": [{"addresses": [f"10.{number >> 8 & 255}.{number & 255}.{last}"]}],
             "ports": [{"name": "http", "port": 80}],

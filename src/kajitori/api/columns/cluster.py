@@ -4,9 +4,7 @@ from kajitori.api.columns.cells import AGE, NAME, NONE, UNKNOWN, at, column, joi
 from kajitori.api.meta import Object, condition_of, is_deleting
 from kajitori.api.resource import Column
 from kajitori.api.values.durations import human_duration, time_since
-
-_ROLE_PREFIX = "node-role.kubernetes.io/"
-_ROLE_LABEL = "kubernetes.io/role"
+from kajitori.api.well_known import LABEL_ROLE, LABEL_ROLE_PREFIX
 
 
 def _node_status(node: Object) -> str:
@@ -20,8 +18,8 @@ def node_roles(node: Object) -> list[str]:
     """The roles that a node's labels give it."""
     found = set()
     for key, value in (node["metadata"].get("labels") or {}).items():
-        role = key.removeprefix(_ROLE_PREFIX) if key.startswith(_ROLE_PREFIX) else ""
-        if key == _ROLE_LABEL:
+        role = key.removeprefix(LABEL_ROLE_PREFIX) if key.startswith(LABEL_ROLE_PREFIX) else ""
+        if key == LABEL_ROLE:
             role = value
         if role:
             found.add(role)

@@ -6,6 +6,7 @@ from kajitori.api.columns.cells import AGE, NAME, UNSET, at, column, joined
 from kajitori.api.meta import Object, is_deleting
 from kajitori.api.objects.default_classes import OF_STORAGE, is_default
 from kajitori.api.resource import Column
+from kajitori.api.well_known import ANNOTATION_STORAGE_CLASS
 
 _ACCESS_MODES = {
     "ReadWriteOnce": "RWO",
@@ -13,7 +14,6 @@ _ACCESS_MODES = {
     "ReadWriteMany": "RWX",
     "ReadWriteOncePod": "RWOP",
 }
-_CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
 
 
 def _access_modes(modes: Sequence[str]) -> str:
@@ -25,7 +25,7 @@ def _phase(obj: Object) -> str:
 
 
 def _storage_class_of(obj: Object) -> str:
-    annotated = (obj["metadata"].get("annotations") or {}).get(_CLASS_ANNOTATION)
+    annotated = (obj["metadata"].get("annotations") or {}).get(ANNOTATION_STORAGE_CLASS)
     return str(annotated if annotated is not None else at(obj, "spec.storageClassName", ""))
 
 

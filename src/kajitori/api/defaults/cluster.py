@@ -5,8 +5,8 @@ import base64
 from kajitori.api.defaults.filling import each, fill, fill_zero, null_if_empty, part, round_amounts
 from kajitori.api.defaults.status import keep_status
 from kajitori.api.meta import Object
+from kajitori.api.well_known import LABEL_NAMESPACE_NAME
 
-NAMESPACE_NAME_LABEL = "kubernetes.io/metadata.name"
 RBAC_GROUP = "rbac.authorization.k8s.io"
 
 _NODE_INFO = (
@@ -27,7 +27,7 @@ def default_namespace(namespace: Object) -> None:
     """Adds the name as a label, so that selectors can match it."""
     metadata = part(namespace, "metadata")
     if name := metadata.get("name"):
-        part(metadata, "labels")[NAMESPACE_NAME_LABEL] = name
+        part(metadata, "labels")[LABEL_NAMESPACE_NAME] = name
     status = part(namespace, "status")
     if not status.get("phase"):
         status["phase"] = "Active"

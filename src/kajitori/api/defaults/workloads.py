@@ -5,11 +5,11 @@ from kajitori.api.defaults.pods import default_pod_template
 from kajitori.api.defaults.volumes import default_claim
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_value_errors
+from kajitori.api.well_known import LABEL_JOB_CONTROLLER_UID
 from kajitori.upstream.features import enabled
 
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
-CONTROLLER_UID_LABEL = "batch.kubernetes.io/controller-uid"
 JOB_NAME_LABEL = "batch.kubernetes.io/job-name"
 _LEGACY_CONTROLLER_UID_LABEL = "controller-uid"
 _LEGACY_JOB_NAME_LABEL = "job-name"
@@ -174,10 +174,10 @@ def prepare_job(job: Object) -> None:
         (_LEGACY_JOB_NAME_LABEL, name),
         (_LEGACY_CONTROLLER_UID_LABEL, uid),
         (JOB_NAME_LABEL, name),
-        (CONTROLLER_UID_LABEL, uid),
+        (LABEL_JOB_CONTROLLER_UID, uid),
     ):
         labels.setdefault(key, value)
-    part(spec, "selector", "matchLabels").setdefault(CONTROLLER_UID_LABEL, uid)
+    part(spec, "selector", "matchLabels").setdefault(LABEL_JOB_CONTROLLER_UID, uid)
     if not label_value_errors(name):
         fill_zero(job["metadata"], labels=dict(labels))
 

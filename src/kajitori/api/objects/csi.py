@@ -8,8 +8,6 @@ from kajitori.api.meta import Object, name_of, uid_of
 PLUGIN = "kubernetes.io/csi"
 MANAGED_ANNOTATION = "volumes.kubernetes.io/controller-managed-attach-detach"
 """Marks the nodes whose volumes the controller attaches."""
-OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
-"""The taint that declares a node shut down: its pods are deleted and its volumes detached at once."""
 
 
 class VolumeId(NamedTuple):

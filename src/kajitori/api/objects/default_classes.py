@@ -3,9 +3,10 @@
 from collections.abc import Iterable
 
 from kajitori.api.meta import Object, annotations_of, name_of
+from kajitori.api.well_known import ANNOTATION_DEFAULT_INGRESS_CLASS, ANNOTATION_DEFAULT_STORAGE_CLASS
 
-OF_STORAGE = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
-OF_INGRESS = ("ingressclass.kubernetes.io/is-default-class",)
+OF_STORAGE = (ANNOTATION_DEFAULT_STORAGE_CLASS, "storageclass.beta.kubernetes.io/is-default-class")
+OF_INGRESS = (ANNOTATION_DEFAULT_INGRESS_CLASS,)
 """Annotations that mark a class as the default."""
 
 

@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Iterator
 
 from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of, namespace_of
+from kajitori.api.well_known import ANNOTATION_INGRESS_CLASS
 
 CONTROLLER = "kajitori.io/ingress"
-LEGACY_CLASS = "kubernetes.io/ingress.class"
 NGINX_PREFIX = "nginx.ingress.kubernetes.io/"
 _NAMING = {
     "auth-secret": "Secret",
@@ -24,7 +24,7 @@ def class_names(classes: Iterable[Object]) -> frozenset[str]:
 def class_of(ingress: Object) -> str:
     """The class of an Ingress. Admission has filled in the default one, so an Ingress without a class belongs to
     nobody."""
-    named = (ingress.get("spec") or {}).get("ingressClassName") or annotations_of(ingress).get(LEGACY_CLASS)
+    named = (ingress.get("spec") or {}).get("ingressClassName") or annotations_of(ingress).get(ANNOTATION_INGRESS_CLASS)
     return named or ""
 
 

@@ -16,6 +16,7 @@ the first releases named `local-path`: the provisioner makes that class when a c
 """
 
 from kajitori.api.meta import Object, annotations_of, is_deleting
+from kajitori.api.well_known import ANNOTATION_DEFAULT_STORAGE_CLASS
 
 PROVISIONER = "kajitori.io/local-path"
 CLEANUP_FINALIZER = "kajitori.io/local-path-cleanup"
@@ -44,11 +45,10 @@ SHARED_MODES = frozenset(("ReadWriteMany", "ReadOnlyMany"))
 CLASS, FORMER_CLASS = "standard", "local-path"
 
 PROVISIONED_BY_ANNOTATION = "pv.kubernetes.io/provisioned-by"
-SELECTED_NODE_ANNOTATION = "volume.kubernetes.io/selected-node"
 
 
 def storage_class(name: str, *, is_default: bool) -> Object:
-    annotations = {"annotations": {"storageclass.kubernetes.io/is-default-class": "true"}} if is_default else {}
+    annotations = {"annotations": {ANNOTATION_DEFAULT_STORAGE_CLASS: "true"}} if is_default else {}
     return {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",

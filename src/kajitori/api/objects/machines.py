@@ -4,9 +4,6 @@ import re
 
 from kajitori.api.meta import Object, ObjectKey, annotations_of
 
-CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
-"""The label of servers' nodes, which no node can give to itself or take away."""
-
 OF_FIRST_MACHINE = re.compile(r"node-[0-9]{1,3}")
 """The names that are reserved for the nodes of the first machine."""
 

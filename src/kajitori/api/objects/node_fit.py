@@ -5,6 +5,15 @@ from collections.abc import Iterable, Sequence
 
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.selectors import node_selector_requirement
+from kajitori.api.well_known import (
+    TAINT_DISK_PRESSURE,
+    TAINT_MEMORY_PRESSURE,
+    TAINT_NETWORK_UNAVAILABLE,
+    TAINT_NOT_READY,
+    TAINT_PID_PRESSURE,
+    TAINT_UNREACHABLE,
+    TAINT_UNSCHEDULABLE,
+)
 from kajitori.upstream.features import enabled
 
 DECLARED_FEATURES = (
@@ -22,14 +31,14 @@ def declared_features() -> Object:
 
 # Daemons stay on a node in trouble, because they may repair it. The scheduler reads these tolerations too.
 _DAEMON_TOLERATIONS = (
-    ("node.kubernetes.io/not-ready", "NoExecute"),
-    ("node.kubernetes.io/unreachable", "NoExecute"),
-    ("node.kubernetes.io/disk-pressure", "NoSchedule"),
-    ("node.kubernetes.io/memory-pressure", "NoSchedule"),
-    ("node.kubernetes.io/pid-pressure", "NoSchedule"),
-    ("node.kubernetes.io/unschedulable", "NoSchedule"),
+    (TAINT_NOT_READY, "NoExecute"),
+    (TAINT_UNREACHABLE, "NoExecute"),
+    (TAINT_DISK_PRESSURE, "NoSchedule"),
+    (TAINT_MEMORY_PRESSURE, "NoSchedule"),
+    (TAINT_PID_PRESSURE, "NoSchedule"),
+    (TAINT_UNSCHEDULABLE, "NoSchedule"),
 )
-_HOST_NETWORK_TOLERATION = ("node.kubernetes.io/network-unavailable", "NoSchedule")
+_HOST_NETWORK_TOLERATION = (TAINT_NETWORK_UNAVAILABLE, "NoSchedule")
 
 
 def taints_of(node: Object) -> list[Object]:

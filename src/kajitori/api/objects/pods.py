@@ -15,8 +15,6 @@ Amounts = dict[str, int]
 HostPort = tuple[str, str, int]
 """Protocol, host IP, port."""
 
-MIRROR = "kubernetes.io/config.mirror"
-"""The annotation of a mirror pod: its node runs it from a local manifest."""
 SOURCE = "kubernetes.io/config.source"
 """The annotation with the source from which a node has a pod. `api`, or no annotation, is the API server."""
 CRITICAL_PRIORITY = 2_000_000_000

@@ -42,9 +42,9 @@ from kajitori.api.schema.conform import conform, empty_object
 from kajitori.api.schema.decode_errors import Undecodable
 from kajitori.api.schema.nodes import Node
 from kajitori.api.schema.structural import resource_node
+from kajitori.api.well_known import ANNOTATION_LAST_APPLIED
 
 KUBECTL = "kubectl"
-LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 ANNOTATIONS_BYTES_MAX = 256 * 1024
 
 
@@ -192,7 +192,7 @@ def _shown_owner(owner: Owner) -> str:
 
 def _applied_before(node: Node, live: Object) -> FieldSet:
     """The fields that kubectl's client-side apply set and that have not changed since. They are no conflicts for it."""
-    annotation = (live["metadata"].get("annotations") or {}).get(LAST_APPLIED)
+    annotation = (live["metadata"].get("annotations") or {}).get(ANNOTATION_LAST_APPLIED)
     if not annotation:
         return EMPTY
     try:
@@ -206,12 +206,12 @@ def _applied_before(node: Node, live: Object) -> FieldSet:
 def _sync_last_applied(merged: Object, config: Object) -> None:
     """Updates the annotation of kubectl's client-side apply, if the object has one."""
     annotations = merged["metadata"].get("annotations") or {}
-    if LAST_APPLIED not in annotations:
+    if ANNOTATION_LAST_APPLIED not in annotations:
         return
     metadata = dict(config.get("metadata", {}))
     if (given := metadata.pop("annotations", None)) is not None:
-        metadata["annotations"] = {key: value for key, value in given.items() if key != LAST_APPLIED}
+        metadata["annotations"] = {key: value for key, value in given.items() if key != ANNOTATION_LAST_APPLIED}
     text = orjson.dumps({**config, "metadata": metadata}, option=orjson.OPT_SORT_KEYS).decode() + "\n"
-    size = sum(len(k) + len(v) for k, v in annotations.items() if k != LAST_APPLIED) + len(text)
+    size = sum(len(k) + len(v) for k, v in annotations.items() if k != ANNOTATION_LAST_APPLIED) + len(text)
     if size <= ANNOTATIONS_BYTES_MAX:
-        annotations[LAST_APPLIED] = text
+        annotations[ANNOTATION_LAST_APPLIED] = text

@@ -29,6 +29,13 @@ from kajitori.api.validation.resources import (
 )
 from kajitori.api.values.go_text import quoted
 from kajitori.api.values.quantity import compare, parse
+from kajitori.api.well_known import (
+    ANNOTATION_SERVICE_ACCOUNT_NAME,
+    SECRET_DOCKER_CONFIG_JSON,
+    SECRET_DOCKERCFG,
+    SECRET_SERVICE_ACCOUNT_TOKEN,
+    SECRET_TLS,
+)
 from kajitori.kit.syntax_errors import json_error
 
 SIZE_BYTES_MAX = 1024 * 1024
@@ -77,13 +84,12 @@ def validate_secret(secret: Object) -> list[FieldError]:
 # type -> required keys
 _SECRET_KEYS = {
     "kubernetes.io/ssh-auth": ("ssh-privatekey",),
-    "kubernetes.io/tls": ("tls.crt", "tls.key"),
+    SECRET_TLS: ("tls.crt", "tls.key"),
 }
 _DOCKER_KEYS = {
-    "kubernetes.io/dockercfg": ".dockercfg",
-    "kubernetes.io/dockerconfigjson": ".dockerconfigjson",
+    SECRET_DOCKERCFG: ".dockercfg",
+    SECRET_DOCKER_CONFIG_JSON: ".dockerconfigjson",
 }
-_ACCOUNT_ANNOTATION = "kubernetes.io/service-account.name"
 
 
 def _secret(secret: Object, data: dict[str, str]) -> Errors:
@@ -92,9 +98,9 @@ def _secret(secret: Object, data: dict[str, str]) -> Errors:
     if sum(map(_size, data.values())) > SIZE_BYTES_MAX:
         yield too_long("data", "", SIZE_BYTES_MAX)
     kind = secret.get("type") or ""
-    if kind == "kubernetes.io/service-account-token":
-        if not (secret["metadata"].get("annotations") or {}).get(_ACCOUNT_ANNOTATION):
-            yield required(f"metadata.annotations[{_ACCOUNT_ANNOTATION}]")
+    if kind == SECRET_SERVICE_ACCOUNT_TOKEN:
+        if not (secret["metadata"].get("annotations") or {}).get(ANNOTATION_SERVICE_ACCOUNT_NAME):
+            yield required(f"metadata.annotations[{ANNOTATION_SERVICE_ACCOUNT_NAME}]")
     elif kind in _DOCKER_KEYS:
         yield from _docker_configuration(_DOCKER_KEYS[kind], data)
     elif kind == "kubernetes.io/basic-auth":

@@ -33,8 +33,8 @@ from kajitori.api.validation.checks import (
     when_given,
     when_present,
 )
+from kajitori.api.well_known import ANNOTATION_INGRESS_CLASS
 
-_CLASS = "kubernetes.io/ingress.class"
 _CONTROLLER_BYTES_MAX = 250
 _SEQUENCES = ("//", "/./", "/../", "%2f", "%2F")
 _SUFFIXES = ("/..", "/.")
@@ -50,9 +50,16 @@ def revalidate_ingress(new: Object, old: Object) -> list[FieldError]:
 
 
 def _one_class(ingress: Object) -> Errors:
-    named, annotated = (ingress.get("spec") or {}).get("ingressClassName"), annotations_of(ingress).get(_CLASS)
+    named, annotated = (
+        (ingress.get("spec") or {}).get("ingressClassName"),
+        annotations_of(ingress).get(ANNOTATION_INGRESS_CLASS),
+    )
     if named is not None and annotated is not None and annotated != named:
-        yield invalid(f"annotations.{_CLASS}", annotated, "must match `ingressClassName` when both are specified")
+        yield invalid(
+            f"annotations.{ANNOTATION_INGRESS_CLASS}",
+            annotated,
+            "must match `ingressClassName` when both are specified",
+        )
 
 
 def _ingress(spec: Object) -> Errors:

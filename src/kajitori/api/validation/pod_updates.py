@@ -5,11 +5,12 @@ from typing import Any
 
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required
 from kajitori.api.meta import Object
-from kajitori.api.objects.pods import MIRROR, qos_class
+from kajitori.api.objects.pods import qos_class
 from kajitori.api.schema.internal_shapes import as_shown, difference, list_as_shown
 from kajitori.api.validation.checks import Errors
 from kajitori.api.validation.immutability import same
 from kajitori.api.validation.placement import tolerations
+from kajitori.api.well_known import ANNOTATION_APPARMOR_PREFIX, ANNOTATION_MIRROR_POD
 from kajitori.upstream.features import enabled
 
 _MUTABLE = (
@@ -20,7 +21,6 @@ _MUTABLE = (
     "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)",
 )
 _INT32_MAX = 2**31 - 1
-_APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
 
 
 def validate_pod_update(new: Object, old: Object) -> list[FieldError]:
@@ -40,9 +40,9 @@ def _annotations(new: Object, old: Object) -> Errors:
         if after.get(key) == before.get(key):
             continue
         done = "remove or update" if key in before else "add"
-        if key.startswith(_APP_ARMOR):
+        if key.startswith(ANNOTATION_APPARMOR_PREFIX):
             yield forbidden(f"metadata.annotations[{key}]", f"may not {done} AppArmor annotations")
-        if key == MIRROR:
+        if key == ANNOTATION_MIRROR_POD:
             yield forbidden(f"metadata.annotations[{key}]", f"may not {done} mirror pod annotation")
 
 
@@ -173,7 +173,7 @@ def _gates_update(new: Object, old: Object) -> Errors:
 
 def validate_ephemeral_update(new: Object, old: Object) -> list[FieldError]:
     """Checks the `ephemeralcontainers` subresource: containers can be added, but not changed or removed."""
-    if MIRROR in (old["metadata"].get("annotations") or {}):
+    if ANNOTATION_MIRROR_POD in (old["metadata"].get("annotations") or {}):
         return [forbidden("", "static pods do not support ephemeral containers")]
     after = {c.get("name"): c for c in new["spec"].get("ephemeralContainers") or ()}
     errors = first_errors(_annotations(new, old))
@@ -199,7 +199,7 @@ _INIT_RESIZE = "InPlacePodVerticalScalingInitContainers"
 def validate_resize_update(new: Object, old: Object) -> list[FieldError]:
     """Checks the `resize` subresource: only CPU and memory may change, and the QoS class must stay the same
     (KEP-1287)."""
-    if MIRROR in (old["metadata"].get("annotations") or {}):
+    if ANNOTATION_MIRROR_POD in (old["metadata"].get("annotations") or {}):
         return [forbidden("", "static pods cannot be resized")]
     if ((old["spec"].get("os") or {}).get("name")) == "windows":
         return [forbidden("", "windows pods cannot be resized")]

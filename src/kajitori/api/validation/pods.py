@@ -13,7 +13,6 @@ from kajitori.api.field_errors import (
 )
 from kajitori.api.formats import ip_errors, label_errors, search_path_errors, subdomain_errors
 from kajitori.api.meta import Object
-from kajitori.api.objects.pods import MIRROR
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import (
     Errors,
@@ -45,6 +44,7 @@ from kajitori.api.validation.security import (
 )
 from kajitori.api.validation.sysctls import sysctls
 from kajitori.api.validation.volumes import pod_volumes
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 
 RESTART_POLICIES = ("Always", "OnFailure", "Never")
 _HOST_NAME_BYTES_MAX = 64
@@ -71,10 +71,10 @@ def validate_pod(pod: Object) -> list[FieldError]:
     errors = first_errors(pod_spec("spec", spec, pod["metadata"].get("name") or ""))
     if not spec.get("serviceAccountName"):
         errors = [*errors, *first_errors(_tokens_without_account(spec))]
-    mirrored = (pod["metadata"].get("annotations") or {}).get(MIRROR)
+    mirrored = (pod["metadata"].get("annotations") or {}).get(ANNOTATION_MIRROR_POD)
     if mirrored is not None and not spec.get("nodeName"):
         detail = "must set spec.nodeName if mirror pod annotation is set"
-        return [invalid(f"metadata.annotations[{MIRROR}]", mirrored, detail), *errors]
+        return [invalid(f"metadata.annotations[{ANNOTATION_MIRROR_POD}]", mirrored, detail), *errors]
     if mirrored is not None and spec.get("resourceClaims"):
         return [*errors, forbidden("", "static pods do not support resource claims")]
     return errors

@@ -11,6 +11,19 @@ from kajitori.api.validation.immutability import same
 from kajitori.api.validation.resources import is_native
 from kajitori.api.validation.volumes import validate_volume_of_cluster
 from kajitori.api.values.quantity import parse, value
+from kajitori.api.well_known import (
+    ANNOTATION_STORAGE_CLASS,
+    LABEL_ARCH,
+    LABEL_BETA_ARCH,
+    LABEL_BETA_INSTANCE_TYPE,
+    LABEL_BETA_OS,
+    LABEL_BETA_REGION,
+    LABEL_BETA_ZONE,
+    LABEL_INSTANCE_TYPE,
+    LABEL_OS,
+    LABEL_REGION,
+    LABEL_ZONE,
+)
 
 _OF_VOLUME = (
     "capacity",
@@ -27,7 +40,6 @@ _OF_VOLUME = (
 _CLAIM_IMMUTABLE = (
     "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims\n"
 )
-_STORAGE_CLASS = "volume.beta.kubernetes.io/storage-class"
 _RESIZE_STATES = (
     "ControllerResizeInProgress",
     "ControllerResizeInfeasible",
@@ -36,11 +48,11 @@ _RESIZE_STATES = (
     "NodeResizePending",
 )
 _ZONES = {
-    "failure-domain.beta.kubernetes.io/zone": "topology.kubernetes.io/zone",
-    "failure-domain.beta.kubernetes.io/region": "topology.kubernetes.io/region",
-    "beta.kubernetes.io/instance-type": "node.kubernetes.io/instance-type",
-    "beta.kubernetes.io/os": "kubernetes.io/os",
-    "beta.kubernetes.io/arch": "kubernetes.io/arch",
+    LABEL_BETA_ZONE: LABEL_ZONE,
+    LABEL_BETA_REGION: LABEL_REGION,
+    LABEL_BETA_INSTANCE_TYPE: LABEL_INSTANCE_TYPE,
+    LABEL_BETA_OS: LABEL_OS,
+    LABEL_BETA_ARCH: LABEL_ARCH,
 }
 """Node labels whose names became stable. A term may change from the old name to the new one."""
 
@@ -91,7 +103,7 @@ def validate_claim_update(new: Object, old: Object) -> list[FieldError]:
 def _claim_update(new: Object, old: Object) -> Errors:
     status, spec, before = old.get("status") or {}, deepcopy(new["spec"]), old["spec"]
     after_class, class_before = (
-        ((each["metadata"].get("annotations") or {}).get(_STORAGE_CLASS)) for each in (new, old)
+        ((each["metadata"].get("annotations") or {}).get(ANNOTATION_STORAGE_CLASS)) for each in (new, old)
     )
     if not before.get("volumeName") and spec.get("volumeName"):  # binding a claim is allowed, once
         before = {**before, "volumeName": spec["volumeName"]}
@@ -100,7 +112,7 @@ def _claim_update(new: Object, old: Object) -> Errors:
         if class_before is None or named == class_before:
             del spec["storageClassName"]
     elif after_class != class_before:
-        path = f"metadata.annotations[{_STORAGE_CLASS}]"
+        path = f"metadata.annotations[{ANNOTATION_STORAGE_CLASS}]"
         yield invalid(path, after_class or "", "field is immutable")
     if status.get("phase") == "Bound":
         requests = (spec.get("resources") or {}).get("requests")

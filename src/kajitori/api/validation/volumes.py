@@ -43,6 +43,7 @@ from kajitori.api.validation.volume_sources import (
     secret_of_cluster,
 )
 from kajitori.api.values.quantity import parse
+from kajitori.api.well_known import ANNOTATION_MOUNT_OPTIONS
 
 ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
 _HOST_PATH_TYPES = (
@@ -343,7 +344,6 @@ def validate_volume_of_cluster(volume: Object) -> list[FieldError]:
     return [*first_errors(_volume_of_cluster(spec)), *first_errors(_mount_options(volume["metadata"], spec))]
 
 
-_MOUNT_OPTIONS = "volume.beta.kubernetes.io/mount-options"
 _MOUNTED_WITH_OPTIONS = {
     "gcePersistentDisk", "awsElasticBlockStore", "glusterfs", "nfs", "rbd", "quobyte", "iscsi", "cinder", "cephfs",
     "azureFile", "vsphereVolume", "azureDisk", "photonPersistentDisk",
@@ -351,9 +351,9 @@ _MOUNTED_WITH_OPTIONS = {
 
 
 def _mount_options(metadata: Object, spec: Object) -> Errors:
-    if _MOUNT_OPTIONS in (metadata.get("annotations") or ()) and not _MOUNTED_WITH_OPTIONS.intersection(spec):
+    if ANNOTATION_MOUNT_OPTIONS in (metadata.get("annotations") or ()) and not _MOUNTED_WITH_OPTIONS.intersection(spec):
         detail = "may not specify mount options for this volume type"
-        yield forbidden(f"metadata.annotations.{_MOUNT_OPTIONS}", detail)
+        yield forbidden(f"metadata.annotations.{ANNOTATION_MOUNT_OPTIONS}", detail)
 
 
 _INLINE = "may not be specified in the context of inline volumes"

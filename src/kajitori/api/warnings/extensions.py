@@ -7,10 +7,10 @@ from typing import Any
 from kajitori.api.meta import Object
 from kajitori.api.schema.string_formats import known_format
 from kajitori.api.selectors import label_key_errors
+from kajitori.api.well_known import ANNOTATION_MOUNTABLE_SECRETS, SECRET_TLS
 
 _STATIC = ".static.k8s.io"
 _STANDARD_FINALIZERS = ("orphan", "foregroundDeletion", "kubernetes")
-_MOUNTABLE = "kubernetes.io/enforce-mountable-secrets"
 _WRITERS = "to avoid accidental conflicts with other finalizer writers"
 _NESTED = ("items", "additionalProperties", "additionalItems", "not")
 _LISTED = ("allOf", "anyOf", "oneOf")
@@ -77,17 +77,18 @@ def resource_slice_warnings(new: Object, old: Object | None) -> list[str]:
 
 
 def service_account_warnings(new: Object, old: Object | None) -> list[str]:
-    had = old is not None and _MOUNTABLE in (old["metadata"].get("annotations") or ())
-    if had or _MOUNTABLE not in (new["metadata"].get("annotations") or ()):
+    had = old is not None and ANNOTATION_MOUNTABLE_SECRETS in (old["metadata"].get("annotations") or ())
+    if had or ANNOTATION_MOUNTABLE_SECRETS not in (new["metadata"].get("annotations") or ()):
         return []
     return [
-        f"metadata.annotations[{_MOUNTABLE}]: deprecated in v1.32+; prefer separate namespaces to isolate access to "
+        f"metadata.annotations[{ANNOTATION_MOUNTABLE_SECRETS}]: deprecated in v1.32+; "
+        "prefer separate namespaces to isolate access to "
         "mounted secrets"
     ]
 
 
 def secret_warnings(new: Object, old: Object | None) -> list[str]:
-    if new.get("type") != "kubernetes.io/tls":
+    if new.get("type") != SECRET_TLS:
         return []
     from kajitori.api.warnings.key_pairs import key_pair_problem
 

@@ -4,12 +4,16 @@ from collections.abc import Iterator
 
 from kajitori.api.meta import Object
 from kajitori.api.warnings.addresses import address_warnings, cidr_warnings
+from kajitori.api.well_known import ANNOTATION_TOPOLOGY_MODE, (
+    ANNOTATION_INGRESS_CLASS,
+    ANNOTATION_TOPOLOGY_HINTS,
+    LABEL_ENDPOINTS_MANAGED_BY,
+    LABEL_SLICE_MANAGED_BY,
+)
 
-_TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints"
-_INGRESS_CLASS = "kubernetes.io/ingress.class"
-_MANAGED_ENDPOINTS = ("endpoints.kubernetes.io/managed-by", ("endpoint-controller",))
+_MANAGED_ENDPOINTS = (LABEL_ENDPOINTS_MANAGED_BY, ("endpoint-controller",))
 _MANAGED_SLICES = (
-    "endpointslice.kubernetes.io/managed-by",
+    LABEL_SLICE_MANAGED_BY,
     ("endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io"),
 )
 
@@ -22,8 +26,10 @@ def _service(service: Object) -> Iterator[str]:
     spec = service.get("spec") or {}
     kind, external = spec.get("type"), spec.get("externalIPs") or ()
     headless = kind == "ClusterIP" and spec.get("clusterIP") == "None"
-    if _TOPOLOGY_HINTS in (service["metadata"].get("annotations") or ()):
-        yield (f"annotation {_TOPOLOGY_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead")
+    if ANNOTATION_TOPOLOGY_HINTS in (service["metadata"].get("annotations") or ()):
+        yield (
+            f"annotation {ANNOTATION_TOPOLOGY_HINTS} is deprecated, please use {ANNOTATION_TOPOLOGY_MODE} instead"
+        )
     if spec.get("clusterIP") not in (None, "", "None"):
         for index, address in enumerate(spec.get("clusterIPs") or ()):
             yield from address_warnings(f"spec.clusterIPs[{index}]", address)
@@ -82,10 +88,10 @@ def _is_managed(obj: Object, label: str, controllers: tuple[str, ...]) -> bool:
 
 
 def ingress_warnings(new: Object, old: Object | None) -> list[str]:
-    annotated = _INGRESS_CLASS in (new["metadata"].get("annotations") or ())
+    annotated = ANNOTATION_INGRESS_CLASS in (new["metadata"].get("annotations") or ())
     if old is not None or not annotated or (new.get("spec") or {}).get("ingressClassName") is not None:
         return []
-    return [f"annotation \"{_INGRESS_CLASS}\" is deprecated, please use 'spec.ingressClassName' instead"]
+    return [f"annotation \"{ANNOTATION_INGRESS_CLASS}\" is deprecated, please use 'spec.ingressClassName' instead"]
 
 
 def network_policy_warnings(new: Object, old: Object | None) -> list[str]:

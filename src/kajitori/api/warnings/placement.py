@@ -4,16 +4,24 @@ from collections.abc import Iterator
 
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_value_errors
+from kajitori.api.well_known import (
+    LABEL_BETA_ARCH,
+    LABEL_BETA_INSTANCE_TYPE,
+    LABEL_BETA_OS,
+    LABEL_BETA_REGION,
+    LABEL_BETA_ZONE,
+    LABEL_ROLE_MASTER,
+)
 
 _DEPRECATED = {
-    "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
-    "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
-    "failure-domain.beta.kubernetes.io/region": 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
-    "failure-domain.beta.kubernetes.io/zone": 'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
-    "beta.kubernetes.io/instance-type": 'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
+    LABEL_BETA_ARCH: 'deprecated since v1.14; use "kubernetes.io/arch" instead',
+    LABEL_BETA_OS: 'deprecated since v1.14; use "kubernetes.io/os" instead',
+    LABEL_BETA_REGION: 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
+    LABEL_BETA_ZONE: 'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
+    LABEL_BETA_INSTANCE_TYPE: 'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
     "app.kubernetes.io/created-by": "deprecated since v1.9",
     "scheduler.alpha.kubernetes.io/preferAvoidPods": "deprecated since v1.22; use Taints and Tolerations instead",
-    "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
+    LABEL_ROLE_MASTER: 'use "node-role.kubernetes.io/control-plane" instead',
 }
 
 

@@ -9,6 +9,7 @@ from kajitori.api.warnings.addresses import address_warnings
 from kajitori.api.warnings.mounted_paths import overlapping_paths
 from kajitori.api.warnings.placement import deprecated_label, term_warnings
 from kajitori.api.warnings.volumes import GONE, claim_spec_warnings, fraction_warning, gone
+from kajitori.api.well_known import ANNOTATION_APPARMOR_PREFIX
 
 _ANNOTATIONS = {
     "scheduler.alpha.kubernetes.io/critical-pod": (
@@ -20,7 +21,6 @@ _ANNOTATIONS = {
 _SECCOMP = 'non-functional in v1.27+; use the "seccompProfile" field instead'
 _SECCOMP_OF_POD = "seccomp.security.alpha.kubernetes.io/pod"
 _SECCOMP_OF_CONTAINER = "container.seccomp.security.alpha.kubernetes.io/"
-_APPARMOR_OF_CONTAINER = "container.apparmor.security.beta.kubernetes.io/"
 _APPARMOR = 'deprecated since v1.30; use the "appArmorProfile" field instead'
 _NO_SELECTOR = "a null labelSelector results in matching no pod"
 _CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
@@ -137,7 +137,11 @@ def _container(
         security, name = container.get("securityContext") or {}, container.get("name", "")
         if (key := _SECCOMP_OF_CONTAINER + name) in annotations and not security.get("seccompProfile"):
             yield f"{annotations_at}[{key}]: {_SECCOMP}"
-        if templated and (key := _APPARMOR_OF_CONTAINER + name) in annotations and not security.get("appArmorProfile"):
+        if (
+            templated
+            and (key := ANNOTATION_APPARMOR_PREFIX + name) in annotations
+            and not security.get("appArmorProfile")
+        ):
             of_pod = (spec.get("securityContext") or {}).get("appArmorProfile")
             if of_pod is None or of_pod != _apparmor_profile(annotations[key]):
                 yield f"{annotations_at}[{key}]: {_APPARMOR}"

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from kajitori.api.meta import Object
 from kajitori.api.values import quantity
 from kajitori.api.warnings.placement import deprecated_label, selector_warnings, term_warnings
+from kajitori.api.well_known import ANNOTATION_MOUNT_OPTIONS, ANNOTATION_STORAGE_CLASS
 from kajitori.upstream.features import enabled
 
 GONE = {
@@ -22,11 +23,10 @@ GONE = {
 
 _GONE_OF_CLUSTER = ("cephfs", "photonPersistentDisk", "scaleIO", "storageos", "glusterfs", "rbd")
 _SPELT = {"storageos": "storageOS"}
-_CLASS = "volume.beta.kubernetes.io/storage-class"
 _CLASS_GONE = 'deprecated since v1.8; use "storageClassName" attribute instead'
 _VOLUME_ANNOTATIONS = {
-    _CLASS: _CLASS_GONE,
-    "volume.beta.kubernetes.io/mount-options": 'deprecated since v1.31; use "mountOptions" attribute instead',
+    ANNOTATION_STORAGE_CLASS: _CLASS_GONE,
+    ANNOTATION_MOUNT_OPTIONS: 'deprecated since v1.31; use "mountOptions" attribute instead',
 }
 
 
@@ -50,8 +50,8 @@ def claim_spec_warnings(path: str, spec: Object) -> Iterator[str]:
 
 def claim_warnings(new: Object, old: Object | None) -> list[str]:
     found = []
-    if _CLASS in (new["metadata"].get("annotations") or ()):
-        found.append(f"metadata.annotations[{_CLASS}]: {_CLASS_GONE}")
+    if ANNOTATION_STORAGE_CLASS in (new["metadata"].get("annotations") or ()):
+        found.append(f"metadata.annotations[{ANNOTATION_STORAGE_CLASS}]: {_CLASS_GONE}")
     return [*found, *claim_spec_warnings("spec", new.get("spec") or {})]
 
 

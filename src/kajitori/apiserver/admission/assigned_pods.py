@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of
 from kajitori.api.objects.pods import amount, node_name, pod_requests
+from kajitori.api.well_known import LABEL_OS, LABEL_REGION, LABEL_ZONE
 from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 from kajitori.upstream.features import enabled
 
-_TOPOLOGY = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
-_OS = "kubernetes.io/os"
+_TOPOLOGY = (LABEL_ZONE, LABEL_REGION)
 
 
 def shared_labels(objects: Objects, node: str) -> dict[str, str]:
@@ -57,7 +57,7 @@ class PodResizeValidator(Plugin):
         node = self._objects.cached(core.NODE, name)
         if node is None:
             raise rejection(request, f'node "{name}" not found')
-        if (system := labels_of(node).get(_OS, "linux")) != "linux":
+        if (system := labels_of(node).get(LABEL_OS, "linux")) != "linux":
             why = f'pod resize is only supported on linux nodes, node "{name}" is "{system}"'
             raise rejection(request, why, cause="UnsupportedPlatform")
         if too_much := "; ".join(_too_much(pod, (node.get("status") or {}).get("allocatable") or {})):

@@ -6,6 +6,7 @@ import binascii
 from typing import TYPE_CHECKING
 
 from kajitori.api.meta import Object
+from kajitori.api.well_known import SIGNER_CLIENT
 from kajitori.apiserver.admission.plugin import Plugin, rejection, subject
 from kajitori.apiserver.authz.escalation import only_for_collection
 from kajitori.apiserver.certificates.permissions import may_for_signer
@@ -20,7 +21,6 @@ if TYPE_CHECKING:  # it is slow to import, and few requests need it
 
 _GROUP = "certificates.k8s.io"
 _REQUESTS = frozenset(((_GROUP, "certificatesigningrequests"),))
-_CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
 
 
 class CertificateApproval(Plugin):
@@ -67,8 +67,8 @@ class CertificateSubjectRestriction(Plugin):
         if request.operation is not Operation.CREATE:
             return
         spec = subject(request)["spec"]
-        if spec.get("signerName") == _CLIENT_SIGNER and "system:masters" in _organizations(spec):
-            raise rejection(request, f"use of {_CLIENT_SIGNER} signer with system:masters group is not allowed")
+        if spec.get("signerName") == SIGNER_CLIENT and "system:masters" in _organizations(spec):
+            raise rejection(request, f"use of {SIGNER_CLIENT} signer with system:masters group is not allowed")
 
 
 class ClusterTrustBundleAttest(Plugin):

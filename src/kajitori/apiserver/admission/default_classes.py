@@ -3,11 +3,10 @@
 from kajitori.api.kinds import networking, storage
 from kajitori.api.meta import annotations_of
 from kajitori.api.objects.default_classes import OF_INGRESS, OF_STORAGE, default_class
+from kajitori.api.well_known import ANNOTATION_INGRESS_CLASS
 from kajitori.apiserver.admission.plugin import Plugin, subject
 from kajitori.apiserver.admission.volumes import CLAIMS, class_of
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
-
-_INGRESS_ANNOTATION = "kubernetes.io/ingress.class"
 
 
 class DefaultStorageClass(Plugin):
@@ -36,7 +35,7 @@ class DefaultIngressClass(Plugin):
         if request.operation is not Operation.CREATE or request.subresource:
             return
         ingress = subject(request)
-        if ingress["spec"].get("ingressClassName") is not None or _INGRESS_ANNOTATION in annotations_of(ingress):
+        if ingress["spec"].get("ingressClassName") is not None or ANNOTATION_INGRESS_CLASS in annotations_of(ingress):
             return
         if default := default_class(self._objects.cached_list(networking.INGRESS_CLASS), OF_INGRESS):
             ingress["spec"]["ingressClassName"] = default

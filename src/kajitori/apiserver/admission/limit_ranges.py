@@ -10,12 +10,12 @@ from kajitori.api.meta import Object, is_deleting
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.api.values import quantity
 from kajitori.api.values.quantity import Quantity
+from kajitori.api.well_known import ANNOTATION_LIMIT_RANGER
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, rejection, subject
 from kajitori.apiserver.authz.rbac import aggregated
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
 _CLAIMS: Kind = ("", "persistentvolumeclaims")
-_ANNOTATION = "kubernetes.io/limit-ranger"
 _OF_WHOLE_PODS = ("cpu", "memory")
 
 Amounts = dict[str, Quantity]
@@ -92,7 +92,10 @@ def set_defaults(pod: Object, items: Iterable[Object]) -> None:
                     notes.append(f"{', '.join(sorted(added))} {word} for {title} {container['name']}")
     if notes:
         annotations = pod["metadata"].get("annotations") or {}
-        pod["metadata"]["annotations"] = {**annotations, _ANNOTATION: f"LimitRanger plugin set: {'; '.join(notes)}"}
+        pod["metadata"]["annotations"] = {
+            **annotations,
+            ANNOTATION_LIMIT_RANGER: f"LimitRanger plugin set: {'; '.join(notes)}",
+        }
 
 
 def _fill(container: Object, side: str, defaults: Object) -> list[str]:

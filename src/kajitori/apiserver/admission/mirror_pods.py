@@ -5,11 +5,11 @@ Source: "Create static Pods", and the admission controllers reference, "NodeRest
 
 from kajitori.api.meta import Object
 from kajitori.api.objects.pod_references import kinds_named
-from kajitori.api.objects.pods import MIRROR
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 
 
 def is_mirror(pod: Object) -> bool:
-    return MIRROR in (pod["metadata"].get("annotations") or {})
+    return ANNOTATION_MIRROR_POD in (pod["metadata"].get("annotations") or {})
 
 
 def names_secrets(pod: Object) -> bool:

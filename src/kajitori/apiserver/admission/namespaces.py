@@ -8,6 +8,7 @@ from contextlib import suppress
 from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds import core
 from kajitori.api.meta import is_deleting
+from kajitori.api.well_known import LABEL_NAMESPACE_NAME
 from kajitori.apiserver.admission.plugin import Plugin, RestsOn, rejection
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
@@ -69,7 +70,7 @@ class NamespaceAutoProvision(Plugin):
             return
         name = request.namespace
         if self._objects.cached(core.NAMESPACE, name) is None:
-            labels = {"kubernetes.io/metadata.name": name}
+            labels = {LABEL_NAMESPACE_NAME: name}
             with suppress(AlreadyExists):
                 await self._objects.create(core.NAMESPACE, {"metadata": {"name": name, "labels": labels}})
 

@@ -9,7 +9,25 @@ from kajitori.api.meta import Object, annotations_of, labels_of, name_of, uid_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.api.objects.pod_references import kind_referenced
-from kajitori.api.objects.pods import MIRROR
+from kajitori.api.well_known import (
+    ANNOTATION_MIRROR_POD,
+    LABEL_ARCH,
+    LABEL_BETA_ARCH,
+    LABEL_BETA_INSTANCE_TYPE,
+    LABEL_BETA_OS,
+    LABEL_BETA_REGION,
+    LABEL_BETA_ZONE,
+    LABEL_HOSTNAME,
+    LABEL_INSTANCE_TYPE,
+    LABEL_OS,
+    LABEL_REGION,
+    LABEL_SERVICE_NAME,
+    LABEL_ZONE,
+    SIGNER_KUBELET_CLIENT,
+    SIGNER_KUBELET_SERVING,
+    TAINT_NOT_READY,
+    TAINT_OUT_OF_SERVICE,
+)
 from kajitori.apiserver.admission.certificates import common_name_of
 from kajitori.apiserver.admission.machine_addresses import unseen_address
 from kajitori.apiserver.admission.mirror_pods import is_mirror
@@ -27,10 +45,8 @@ _PERSISTENT_CLAIMS: Kind = ("", "persistentvolumeclaims")
 _ENDPOINT_SLICES: Kind = ("discovery.k8s.io", "endpointslices")
 _SIGNING_REQUESTS: Kind = ("certificates.k8s.io", "certificatesigningrequests")
 _POD_CERTIFICATES: Kind = ("certificates.k8s.io", "podcertificaterequests")
-_KUBELET_SIGNERS = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")
-_OUT = "node.kubernetes.io/out-of-service"
-"""The only taint with this prefix that people set."""
-_NOT_READY = {"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}
+_KUBELET_SIGNERS = (SIGNER_KUBELET_SERVING, SIGNER_KUBELET_CLIENT)
+_NOT_READY = {"key": TAINT_NOT_READY, "effect": "NoSchedule"}
 
 
 class TaintNodesByCondition(Plugin):
@@ -50,18 +66,18 @@ class TaintNodesByCondition(Plugin):
 # Labels under kubernetes.io and k8s.io that a node may set on itself.
 _OWN_LABELS = frozenset(
     {
-        "kubernetes.io/hostname",
-        "kubernetes.io/arch",
-        "kubernetes.io/os",
-        "beta.kubernetes.io/arch",
-        "beta.kubernetes.io/os",
-        "beta.kubernetes.io/instance-type",
-        "node.kubernetes.io/instance-type",
+        LABEL_HOSTNAME,
+        LABEL_ARCH,
+        LABEL_OS,
+        LABEL_BETA_ARCH,
+        LABEL_BETA_OS,
+        LABEL_BETA_INSTANCE_TYPE,
+        LABEL_INSTANCE_TYPE,
         "node.kubernetes.io/windows-build",
-        "failure-domain.beta.kubernetes.io/region",
-        "failure-domain.beta.kubernetes.io/zone",
-        "topology.kubernetes.io/region",
-        "topology.kubernetes.io/zone",
+        LABEL_BETA_REGION,
+        LABEL_BETA_ZONE,
+        LABEL_REGION,
+        LABEL_ZONE,
     }
 )
 _OWN_PREFIXES = ("kubelet.kubernetes.io", "node.kubernetes.io")
@@ -143,7 +159,8 @@ class NodeRestriction(Plugin):
         spec = pod["spec"]
         if not is_mirror(pod):
             raise rejection(
-                request, f'pod does not have "{MIRROR}" annotation, node "{node}" can only create mirror pods'
+                request,
+                f'pod does not have "{ANNOTATION_MIRROR_POD}" annotation, node "{node}" can only create mirror pods',
             )
         if spec.get("nodeName") != node:
             raise rejection(request, f'node "{node}" can only create pods with spec.nodeName set to itself')
@@ -201,7 +218,9 @@ class NodeRestriction(Plugin):
         """A node may delete itself if it could then register as it is now. It must not lose what others gave it."""
         old = request.old or self._objects.cached(core.NODE, node) or {}
         given = [
-            key for taint in _taints(old) if not (key := taint["key"]).startswith("node.kubernetes.io/") or key == _OUT
+            key
+            for taint in _taints(old)
+            if not (key := taint["key"]).startswith("node.kubernetes.io/") or key == TAINT_OUT_OF_SERVICE
         ]
         given += [label for label in labels_of(old) if _is_restricted(label)]
         if given:
@@ -256,7 +275,7 @@ class NodeRestriction(Plugin):
         if (
             request.namespace != "kube-system"
             or name_of(slice_) not in (f"kube-dns-{node}", f"kube-dns6-{node}")
-            or labels_of(slice_).get("kubernetes.io/service-name") != "kube-dns"
+            or labels_of(slice_).get(LABEL_SERVICE_NAME) != "kube-dns"
             or any(end != (node, {"forNodes": [{"name": node}]}) for end in ends)
         ):
             raise rejection(request, f'node "{node}" can only write the EndpointSlice of its own DNS server')

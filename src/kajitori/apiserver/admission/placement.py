@@ -10,12 +10,12 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects.pods import BEST_EFFORT, qos_class
 from kajitori.api.validation.resources import is_extended
+from kajitori.api.well_known import LABEL_HOSTNAME, TAINT_MEMORY_PRESSURE
 from kajitori.apiserver.admission.plugin import PODS, Plugin, rejection, subject
 from kajitori.apiserver.admission.plugin_settings import DEFAULT_SELECTOR, Tolerations, labels_of_selector
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
 _WRITES = (Operation.CREATE, Operation.UPDATE)
-_HOSTNAME = "kubernetes.io/hostname"
 
 
 def _is_pod(request: AdmissionRequest, operations: Sequence[Operation] = _WRITES) -> bool:
@@ -81,7 +81,7 @@ class PodTolerationRestriction(Plugin):
     kinds = frozenset((PODS,))
     _DEFAULTS = "scheduler.alpha.kubernetes.io/defaultTolerations"
     _ALLOWED = "scheduler.alpha.kubernetes.io/tolerationsWhitelist"
-    _MEMORY_PRESSURE = {"key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule"}
+    _MEMORY_PRESSURE = {"key": TAINT_MEMORY_PRESSURE, "operator": "Exists", "effect": "NoSchedule"}
 
     def __init__(self, objects: Objects, cluster: Tolerations) -> None:
         self._objects = objects
@@ -177,6 +177,6 @@ class LimitPodHardAntiAffinityTopology(Plugin):
             return
         apart = (subject(request)["spec"].get("affinity") or {}).get("podAntiAffinity") or {}
         for term in apart.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
-            if (key := term.get("topologyKey", "")) != _HOSTNAME:
+            if (key := term.get("topologyKey", "")) != LABEL_HOSTNAME:
                 why = f"affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey {key} but only key"
-                raise rejection(request, f"{why} {_HOSTNAME} is allowed")
+                raise rejection(request, f"{why} {LABEL_HOSTNAME} is allowed")

@@ -7,6 +7,7 @@ from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.well_known import LABEL_POD_SECURITY_PREFIX
 from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, rejection, subject
 from kajitori.apiserver.admission.plugin_settings import PodSecuritySettings
@@ -18,7 +19,6 @@ from kajitori.kit.cache import BoundedCache
 Policy = Mapping[str, tuple[str, str]]
 """A level and a version by mode: enforce, audit, warn."""
 
-_LABEL = "pod-security.kubernetes.io/"
 _LEVELS = (PRIVILEGED, BASELINE, RESTRICTED)
 _VERSION = re.compile(r"v1\.([1-9][0-9]{0,8}|0)")
 _NAMESPACES: Kind = ("", "namespaces")
@@ -57,11 +57,11 @@ class PodSecurity(Plugin):
     def _exempts(self, request: AdmissionRequest, spec: Object) -> bool:
         exempt = self._settings
         if request.namespace in exempt.namespaces:
-            request.annotations[f"{_LABEL}exempt"] = "namespace"
+            request.annotations[f"{LABEL_POD_SECURITY_PREFIX}exempt"] = "namespace"
         elif request.user.name in exempt.usernames:
-            request.annotations[f"{_LABEL}exempt"] = "user"
+            request.annotations[f"{LABEL_POD_SECURITY_PREFIX}exempt"] = "user"
         elif spec.get("runtimeClassName") in exempt.runtime_classes:
-            request.annotations[f"{_LABEL}exempt"] = "runtimeClass"
+            request.annotations[f"{LABEL_POD_SECURITY_PREFIX}exempt"] = "runtimeClass"
         else:
             return False
         return True
@@ -73,7 +73,9 @@ class PodSecurity(Plugin):
         if self._exempts(request, pod["spec"]):
             return
         policy = self._policy(request.namespace)
-        request.annotations[f"{_LABEL}enforce-policy"] = ":".join(policy.get("enforce", _ALLOWED["enforce"]))
+        request.annotations[f"{LABEL_POD_SECURITY_PREFIX}enforce-policy"] = ":".join(
+            policy.get("enforce", _ALLOWED["enforce"])
+        )
         for mode, (level, version) in (policy or _ALLOWED).items():
             found = violations(level, pod["metadata"], pod["spec"], minor_of(version)) if policy else ()
             if self._metrics is not None and (found or mode == "enforce"):
@@ -107,7 +109,7 @@ class PodSecurity(Plugin):
         if mode == "warn":
             request.warnings.append(text)
         else:
-            request.annotations[f"{_LABEL}audit-violations"] = text
+            request.annotations[f"{LABEL_POD_SECURITY_PREFIX}audit-violations"] = text
 
     def _policy(self, namespace: str) -> Policy:
         """The level and version for each mode that the namespace sets to more than privileged."""
@@ -159,10 +161,10 @@ def policy_of(labels: Mapping[str, str]) -> Policy:
     """
     policy: dict[str, tuple[str, str]] = {}
     for mode in ("enforce", "audit", "warn"):
-        level, version = labels.get(_LABEL + mode), _version(labels, mode) or "latest"
-        if level is None and mode == "warn" and labels.get(f"{_LABEL}enforce") in _LEVELS:
-            level, enforced = labels[f"{_LABEL}enforce"], _version(labels, "enforce") or "latest"
-            version = version if f"{_LABEL}warn-version" in labels else enforced
+        level, version = labels.get(LABEL_POD_SECURITY_PREFIX + mode), _version(labels, mode) or "latest"
+        if level is None and mode == "warn" and labels.get(f"{LABEL_POD_SECURITY_PREFIX}enforce") in _LEVELS:
+            level, enforced = labels[f"{LABEL_POD_SECURITY_PREFIX}enforce"], _version(labels, "enforce") or "latest"
+            version = version if f"{LABEL_POD_SECURITY_PREFIX}warn-version" in labels else enforced
         if level not in (None, *_LEVELS):
             level = RESTRICTED if mode == "enforce" else None
         if level is not None and level != PRIVILEGED:
@@ -172,7 +174,7 @@ def policy_of(labels: Mapping[str, str]) -> Policy:
 
 def _version(labels: Mapping[str, str], mode: str) -> str:
     """The version in a label; "" if it is malformed."""
-    version = labels.get(f"{_LABEL}{mode}-version", "latest")
+    version = labels.get(f"{LABEL_POD_SECURITY_PREFIX}{mode}-version", "latest")
     return version if version == "latest" or _VERSION.fullmatch(version) else ""
 
 
@@ -184,12 +186,12 @@ def minor_of(version: str) -> int:
 def label_errors(labels: Mapping[str, str]) -> list[FieldError]:
     errors = []
     for mode in ("enforce", "audit", "warn"):
-        level = labels.get(_LABEL + mode, PRIVILEGED)
+        level = labels.get(LABEL_POD_SECURITY_PREFIX + mode, PRIVILEGED)
         if level not in _LEVELS:
             detail = f"must be one of {', '.join(_LEVELS)}"
-            errors.append(invalid(f"metadata.labels[{_LABEL}{mode}]", level, detail))
+            errors.append(invalid(f"metadata.labels[{LABEL_POD_SECURITY_PREFIX}{mode}]", level, detail))
         if not _version(labels, mode):
-            key = f"{_LABEL}{mode}-version"
+            key = f"{LABEL_POD_SECURITY_PREFIX}{mode}-version"
             errors.append(invalid(f"metadata.labels[{key}]", labels[key], 'must be "latest" or "v1.x"'))
     return errors
 

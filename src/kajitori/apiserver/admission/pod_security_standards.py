@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import SAFE_SYSCTLS
+from kajitori.api.well_known import ANNOTATION_APPARMOR_PREFIX
 
 LATEST = 1 << 30
 """A minor version that no release will reach."""
@@ -57,7 +58,6 @@ _RESTRICTED_VOLUMES = frozenset(
     )
 )
 _SECCOMP = ("RuntimeDefault", "Localhost")
-_APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 
 
 def violations(level: str, metadata: Object, spec: Object, minor: int = LATEST) -> list[Violation]:
@@ -136,7 +136,9 @@ def _app_armor(metadata: Object, spec: Object) -> Violation | None:
     forbidden = [
         f'annotation "{key}"="{value}"'
         for key, value in sorted((metadata.get("annotations") or {}).items())
-        if key.startswith(_APPARMOR_ANNOTATION) and value != "runtime/default" and not value.startswith("localhost/")
+        if key.startswith(ANNOTATION_APPARMOR_PREFIX)
+        and value != "runtime/default"
+        and not value.startswith("localhost/")
     ]
     for who, holder in _holders(spec):
         if (_context(holder).get("appArmorProfile") or {}).get("type") == "Unconfined":

@@ -2,6 +2,7 @@
 
 from kajitori.api.kinds import scheduling
 from kajitori.api.meta import Object, name_of
+from kajitori.api.well_known import TAINT_NOT_READY, TAINT_UNREACHABLE
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
@@ -84,7 +85,7 @@ class DefaultTolerationSeconds(Plugin):
     ignores_status = True
 
     def __init__(self, not_ready_s: int, unreachable_s: int) -> None:
-        self._stays_s = {"node.kubernetes.io/not-ready": not_ready_s, "node.kubernetes.io/unreachable": unreachable_s}
+        self._stays_s = {TAINT_NOT_READY: not_ready_s, TAINT_UNREACHABLE: unreachable_s}
 
     async def mutate(self, request: AdmissionRequest) -> None:
         if request.operation not in _WRITES or request.subresource:

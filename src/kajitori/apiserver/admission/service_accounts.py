@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
+from kajitori.api.well_known import ANNOTATION_MOUNTABLE_SECRETS
 from kajitori.apiserver.admission.mirror_pods import is_mirror, names_secrets
 from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
@@ -19,7 +20,6 @@ MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 _PREFIX = "kube-api-access-"
 _TOKEN_LIFETIME_S = 3607
 _DEFAULT = "default"
-_MOUNTABLE = "kubernetes.io/enforce-mountable-secrets"
 _TRUE = {"1", "t", "T", "true", "True", "TRUE"}
 # A controller creates the default account of a new namespace. A pod that is created before that waits this long for it.
 _ATTEMPTS, _INTERVAL_S = 10, 0.1
@@ -70,7 +70,7 @@ class ServiceAccount(Plugin):
             where = f"{request.namespace}/{pod['metadata'].get('name', '')}"
             raise rejection(request, f"no service account specified for pod {where}")
         account = await self._account(request, name)
-        if annotations_of(account).get(_MOUNTABLE) not in _TRUE:
+        if annotations_of(account).get(ANNOTATION_MOUNTABLE_SECRETS) not in _TRUE:
             return
         spec = pod["spec"]
         unreferenced = _in_containers(spec, account, _LATER) if added_later else _unreferenced(spec, account)

@@ -3,6 +3,12 @@
 from kajitori.api.kinds import storage
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.values import quantity
+from kajitori.api.well_known import (
+    ANNOTATION_STORAGE_CLASS,
+    FINALIZER_PV_PROTECTION,
+    FINALIZER_PVC_PROTECTION,
+    FINALIZER_VAC_PROTECTION,
+)
 from kajitori.apiserver.admission.plugin import Kind, Plugin, kind_of, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 
@@ -10,15 +16,15 @@ CLAIMS: Kind = ("", "persistentvolumeclaims")
 _VOLUMES: Kind = ("", "persistentvolumes")
 _ATTRIBUTES: Kind = ("storage.k8s.io", "volumeattributesclasses")
 _FINALIZERS = {
-    CLAIMS: "kubernetes.io/pvc-protection",
-    _VOLUMES: "kubernetes.io/pv-protection",
-    _ATTRIBUTES: "kubernetes.io/vac-protection",
+    CLAIMS: FINALIZER_PVC_PROTECTION,
+    _VOLUMES: FINALIZER_PV_PROTECTION,
+    _ATTRIBUTES: FINALIZER_VAC_PROTECTION,
 }
 
 
 def class_of(claim: Object) -> str | None:
     """The StorageClass of a claim: None if it is not specified, "" if the claim explicitly has none."""
-    annotated = annotations_of(claim).get("volume.beta.kubernetes.io/storage-class")
+    annotated = annotations_of(claim).get(ANNOTATION_STORAGE_CLASS)
     return annotated if annotated is not None else claim["spec"].get("storageClassName")
 
 

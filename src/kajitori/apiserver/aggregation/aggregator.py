@@ -16,6 +16,7 @@ from kajitori.api.kinds.apiregistration import API_SERVICE
 from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition
 from kajitori.api.registry import Registry
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.apiserver.aggregation.availability import LOCAL, missing_parts
 from kajitori.apiserver.aggregation.priorities import ALWAYS, ON_START, Priority, default_priority, name_of_version
 from kajitori.apiserver.aggregation.proxying import Proxy
@@ -36,7 +37,6 @@ log = logging.getLogger(__name__)
 _RETRY_S = 1.0
 _IDLE_MAX = 64
 """Idle connections to other servers that are kept for the next request."""
-_SERVICE_NAME = "kubernetes.io/service-name"
 
 
 class Aggregation:
@@ -265,4 +265,4 @@ def _has_condition(service: Object, condition: Object) -> bool:
 
 
 def _service_of_slice(endpoint_slice: Object) -> str:
-    return str((endpoint_slice["metadata"].get("labels") or {}).get(_SERVICE_NAME) or "")
+    return str((endpoint_slice["metadata"].get("labels") or {}).get(LABEL_SERVICE_NAME) or "")

@@ -7,12 +7,12 @@ import re
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting
 from kajitori.api.times import parse_timestamp
+from kajitori.api.well_known import SECRET_BOOTSTRAP_TOKEN
 from kajitori.apiserver.requests.interfaces import Objects, User
 from kajitori.kit.clock import Clock
 
 _BOOTSTRAP_TOKEN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
 _BOOTSTRAP_GROUP = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]")
-_BOOTSTRAP_TYPE = "bootstrap.kubernetes.io/token"
 
 
 class BootstrapTokens:
@@ -28,7 +28,7 @@ class BootstrapTokens:
             return None
         token_id, token_secret = match.groups()
         secret = self._objects.cached(core.SECRET, f"bootstrap-token-{token_id}", "kube-system")
-        if secret is None or is_deleting(secret) or secret.get("type") != _BOOTSTRAP_TYPE:
+        if secret is None or is_deleting(secret) or secret.get("type") != SECRET_BOOTSTRAP_TOKEN:
             return None
         values = _decoded(secret)
         if not hmac.compare_digest(values.get("token-secret", ""), token_secret) or values.get("token-id") != token_id:

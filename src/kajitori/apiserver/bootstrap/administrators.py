@@ -5,16 +5,16 @@ from contextlib import suppress
 from kajitori.api.errors import AlreadyExists
 from kajitori.api.kinds import core, rbac
 from kajitori.api.meta import Object, annotations_of
+from kajitori.api.well_known import ANNOTATION_ADMINISTRATORS_BOUND
 from kajitori.apiserver.requests.interfaces import Objects
 
 _HOME = "kube-system"
-_BOUND = "kajitori.dev/administrators-bound"
 
 
 async def bind_administrators(objects: Objects, group: str) -> None:
     """Creates the binding. An annotation on the namespace kube-system records this, so that a binding deleted later
     stays deleted."""
-    if annotations_of(await objects.get(core.NAMESPACE, _HOME)).get(_BOUND) == group:
+    if annotations_of(await objects.get(core.NAMESPACE, _HOME)).get(ANNOTATION_ADMINISTRATORS_BOUND) == group:
         return
     role = {"apiGroup": rbac.ROLE.group, "kind": "ClusterRole", "name": "cluster-admin"}
     subjects = [{"apiGroup": rbac.ROLE.group, "kind": "Group", "name": group}]
@@ -23,7 +23,7 @@ async def bind_administrators(objects: Objects, group: str) -> None:
         await objects.create(rbac.CLUSTER_ROLE_BINDING, binding)
 
     def remember(namespace: Object) -> Object:
-        annotations = {**annotations_of(namespace), _BOUND: group}
+        annotations = {**annotations_of(namespace), ANNOTATION_ADMINISTRATORS_BOUND: group}
         return {**namespace, "metadata": {**namespace["metadata"], "annotations": annotations}}
 
     await objects.update(core.NAMESPACE, _HOME, "", remember)

@@ -8,6 +8,7 @@ from kajitori.api.kinds import core, networking, scheduling, storage
 from kajitori.api.meta import Object
 from kajitori.api.objects import local_path
 from kajitori.api.resource import Resource
+from kajitori.api.well_known import ANNOTATION_DEFAULT_INGRESS_CLASS, FINALIZER_SERVICE_CIDR, LABEL_NAMESPACE_NAME
 from kajitori.apiserver.bootstrap.joining import JoiningFacts, joining
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
@@ -26,7 +27,7 @@ _PRIORITY_CLASSES = (
 _INGRESS_CLASS: Object = {
     "apiVersion": "networking.k8s.io/v1",
     "kind": "IngressClass",
-    "metadata": {"name": "kajitori", "annotations": {"ingressclass.kubernetes.io/is-default-class": "true"}},
+    "metadata": {"name": "kajitori", "annotations": {ANNOTATION_DEFAULT_INGRESS_CLASS: "true"}},
     "spec": {"controller": "kajitori.io/ingress"},
 }
 
@@ -60,7 +61,7 @@ class ClusterFacts:
 
 def namespaces() -> Iterator[tuple[Resource, Object]]:
     for name in NAMESPACES:
-        labels = {"kubernetes.io/metadata.name": name}
+        labels = {LABEL_NAMESPACE_NAME: name}
         yield (
             core.NAMESPACE,
             {
@@ -94,7 +95,7 @@ def defaults(facts: ClusterFacts) -> Iterator[tuple[Resource, Object]]:
         {
             "apiVersion": "networking.k8s.io/v1",
             "kind": "ServiceCIDR",
-            "metadata": {"name": "kubernetes", "finalizers": ["networking.k8s.io/service-cidr-finalizer"]},
+            "metadata": {"name": "kubernetes", "finalizers": [FINALIZER_SERVICE_CIDR]},
             "spec": {"cidrs": list(facts.service_cidrs)},
             "status": {},
         },

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.api.well_known import LABEL_SERVICE_NAME, LABEL_SKIP_MIRROR
 
 
 def published(addresses: Sequence[str], port: int) -> Iterator[tuple[Resource, Object]]:
@@ -17,7 +18,7 @@ def published(addresses: Sequence[str], port: int) -> Iterator[tuple[Resource, O
             "metadata": {
                 "name": "kubernetes",
                 "namespace": "default",
-                "labels": {"endpointslice.kubernetes.io/skip-mirror": "true"},
+                "labels": {LABEL_SKIP_MIRROR: "true"},
             },
             "subsets": [
                 {
@@ -35,7 +36,7 @@ def published(addresses: Sequence[str], port: int) -> Iterator[tuple[Resource, O
             "metadata": {
                 "name": "kubernetes",
                 "namespace": "default",
-                "labels": {"kubernetes.io/service-name": "kubernetes"},
+                "labels": {LABEL_SERVICE_NAME: "kubernetes"},
             },
             "addressType": "IPv6" if any(":" in address for address in addresses) else "IPv4",
             "endpoints": [{"addresses": [address], "conditions": {"ready": True}} for address in addresses],

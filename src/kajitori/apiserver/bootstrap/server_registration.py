@@ -21,6 +21,7 @@ from kajitori.api.kinds import core
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of
 from kajitori.api.times import micro_timestamp, parse_timestamp
+from kajitori.api.well_known import LABEL_HOSTNAME
 from kajitori.apiserver.bootstrap.apply import content, ensure
 from kajitori.apiserver.bootstrap.endpoints import published
 from kajitori.apiserver.requests.interfaces import Objects
@@ -146,7 +147,7 @@ class ServerRegistration:
             labels = {
                 **(metadata.get("labels") or {}),
                 IDENTITY_LABEL: IDENTITY,
-                "kubernetes.io/hostname": self._place.hostname,
+                LABEL_HOSTNAME: self._place.hostname,
             }
             spec = {
                 "holderIdentity": self._holder,

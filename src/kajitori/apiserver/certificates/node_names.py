@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from kajitori.api.kinds import core
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.meta import Object, condition_is, labels_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL, NODE_IS_ALIVE, OF_FIRST_MACHINE, machine_addresses
+from kajitori.api.objects.machines import NODE_IS_ALIVE, OF_FIRST_MACHINE, machine_addresses
 from kajitori.api.times import parse_timestamp
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.client.servers import NAMESPACE, host_and_port, servers_of
 
@@ -44,9 +45,9 @@ def _is_on_a_server(objects: Objects, node: Object) -> bool:
     """Further nodes on the first machine have no label, but share its address."""
     servers = {host_and_port(server)[0] for server in servers_of(objects.cached_list(LEASE, NAMESPACE))}
     for each in objects.cached_list(core.NODE):
-        if CONTROL_PLANE_LABEL in labels_of(each):
+        if LABEL_ROLE_CONTROL_PLANE in labels_of(each):
             servers.update(machine_addresses(each))
-    return CONTROL_PLANE_LABEL in labels_of(node) or not servers.isdisjoint(machine_addresses(node))
+    return LABEL_ROLE_CONTROL_PLANE in labels_of(node) or not servers.isdisjoint(machine_addresses(node))
 
 
 def _is_renewed(lease: Object | None, now_s: float) -> bool:

@@ -12,7 +12,8 @@ from cryptography import x509
 
 from kajitori.api.formats import subdomain_errors
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL, machine_addresses
+from kajitori.api.objects.machines import machine_addresses
+from kajitori.api.well_known import LABEL_HOSTNAME, LABEL_ROLE_CONTROL_PLANE
 from kajitori.apiserver.authn.pki import names_of
 from kajitori.client.servers import SERVER, host_and_port, is_address
 from kajitori.kit.addresses import plain
@@ -29,7 +30,7 @@ def are_own_names(
     """`nodes` are all Nodes; `server` is this API server's own certificate, PEM, whose names are the server's alone;
     `leases` name the other API servers; the request came from the address `seen`. The node of a server has its
     certificate from its own machine."""
-    if any(name_of(each) == node and CONTROL_PLANE_LABEL in labels_of(each) for each in nodes):
+    if any(name_of(each) == node and LABEL_ROLE_CONTROL_PLANE in labels_of(each) for each in nodes):
         return False
     # TLS clients ignore letter case and expand wildcards, so only a valid node name is safe to compare.
     if any(subdomain_errors(node)):
@@ -40,7 +41,7 @@ def are_own_names(
     taken |= {plain(address) for each in others for address in machine_addresses(each)}
     for lease in leases:
         if is_address(at := annotations_of(lease).get(SERVER, "")):
-            taken |= {plain(host_and_port(at)[0]), labels_of(lease).get("kubernetes.io/hostname", "").lower()}
+            taken |= {plain(host_and_port(at)[0]), labels_of(lease).get(LABEL_HOSTNAME, "").lower()}
     return all(
         _text(name) not in taken
         and (isinstance(name, x509.IPAddress) or (isinstance(name, x509.DNSName) and name.value == node))

@@ -19,6 +19,7 @@ from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.meta import Object, annotations_of, condition_is, name_of, set_condition
 from kajitori.api.objects.machines import SEEN_AT
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import SIGNER_CLIENT, SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING
 from kajitori.apiserver.authn.pki import Pair, names_of
 from kajitori.apiserver.certificates.node_names import Denial, denial_for
 from kajitori.apiserver.certificates.serving_names import are_own_names
@@ -30,9 +31,6 @@ from kajitori.kit.workqueue import WorkQueue
 log = logging.getLogger(__name__)
 
 CSR = certificates.CERTIFICATE_SIGNING_REQUEST
-CLIENT = "kubernetes.io/kube-apiserver-client"
-KUBELET_CLIENT = "kubernetes.io/kube-apiserver-client-kubelet"
-KUBELET_SERVING = "kubernetes.io/kubelet-serving"
 LIFETIME_MAX_S, _LIFETIME_MIN_S = 365 * 86400, 600
 """Lifetime of a certificate whose request names none, and the longest that one can get: upstream's
 --cluster-signing-duration."""
@@ -65,9 +63,9 @@ _EXTENDED: Mapping[str, ObjectIdentifier] = {
 }
 # Signer -> the usages it requires, and those it permits besides.
 _USAGES: Mapping[str, tuple[frozenset[str], frozenset[str]]] = {
-    CLIENT: (frozenset(("client auth",)), frozenset(("digital signature", "key encipherment"))),
-    KUBELET_CLIENT: (frozenset(("client auth", "digital signature")), frozenset(("key encipherment",))),
-    KUBELET_SERVING: (frozenset(("server auth", "digital signature")), frozenset(("key encipherment",))),
+    SIGNER_CLIENT: (frozenset(("client auth",)), frozenset(("digital signature", "key encipherment"))),
+    SIGNER_KUBELET_CLIENT: (frozenset(("client auth", "digital signature")), frozenset(("key encipherment",))),
+    SIGNER_KUBELET_SERVING: (frozenset(("server auth", "digital signature")), frozenset(("key encipherment",))),
 }
 
 
@@ -191,7 +189,7 @@ class CertificateSigner:
         """Returns the reason why a kubelet's certificate is approved automatically; empty if it is not. A node may
         renew its own; a user who may add nodes may request a node's first; a node may serve under its own names."""
         spec = request["spec"]
-        if spec["signerName"] not in (KUBELET_CLIENT, KUBELET_SERVING):
+        if spec["signerName"] not in (SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING):
             return ""
         parsed = _parsed(spec)
         try:
@@ -200,7 +198,7 @@ class CertificateSigner:
             return ""
         user = _requester(spec)
         itself = _common_name(parsed) == user.name
-        if spec["signerName"] == KUBELET_SERVING:
+        if spec["signerName"] == SIGNER_KUBELET_SERVING:
             if not itself or _NODES not in user.groups:
                 return ""
             node, names = user.name.removeprefix(_NODE), names_of(parsed)
@@ -249,7 +247,7 @@ def check_request(parsed: x509.CertificateSigningRequest, spec: Object) -> None:
     """Raises Rejected, in upstream's wording, if the signer does not sign such a request."""
     signer, usages = spec["signerName"], set(spec.get("usages") or ())
     required, permitted = _USAGES[signer]
-    if signer == CLIENT:
+    if signer == SIGNER_CLIENT:
         for usage in spec.get("usages") or ():
             if usage not in required | permitted:
                 raise Rejected(f"invalid usage for client certificate: {usage}")
@@ -260,10 +258,10 @@ def check_request(parsed: x509.CertificateSigningRequest, spec: Object) -> None:
     if organizations != [_NODES]:
         raise Rejected("subject organization is not system:nodes")
     kinds = {type(name) for name in names_of(parsed)}
-    if signer == KUBELET_SERVING and not kinds & {x509.DNSName, x509.IPAddress}:
+    if signer == SIGNER_KUBELET_SERVING and not kinds & {x509.DNSName, x509.IPAddress}:
         raise Rejected("DNS or IP subjectAltName is required")
     for kind, title in _NAME_KINDS.items():
-        if kind in kinds and (signer == KUBELET_CLIENT or kind not in (x509.DNSName, x509.IPAddress)):
+        if kind in kinds and (signer == SIGNER_KUBELET_CLIENT or kind not in (x509.DNSName, x509.IPAddress)):
             raise Rejected(f"{title} subjectAltNames are not allowed")
     if not required <= usages <= required | permitted:
         raise Rejected(f"usages did not match [{' '.join(sorted(required | permitted))}]")

@@ -2,8 +2,8 @@
 
 from kajitori.api.meta import Object
 from kajitori.api.objects.machines import SEEN_AT
+from kajitori.api.well_known import SIGNER_KUBELET_SERVING
 from kajitori.apiserver.authn.user_info import user_info
-from kajitori.apiserver.certificates.signer import KUBELET_SERVING
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 
 _SUBJECT_FIELDS = ("username", "uid", "groups", "extra")
@@ -16,5 +16,5 @@ class SigningRequestHooks(RestHooks):
             spec.pop(field, None)
         spec.update(user_info(context.user))
         (obj["metadata"].get("annotations") or {}).pop(SEEN_AT, None)
-        if spec["signerName"] == KUBELET_SERVING and context.peer:
+        if spec["signerName"] == SIGNER_KUBELET_SERVING and context.peer:
             obj["metadata"].setdefault("annotations", {})[SEEN_AT] = context.peer

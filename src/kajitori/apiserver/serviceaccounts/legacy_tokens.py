@@ -11,13 +11,15 @@ from collections.abc import Callable
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, name_of, uid_of
+from kajitori.api.well_known import (
+    ANNOTATION_SERVICE_ACCOUNT_NAME,
+    ANNOTATION_SERVICE_ACCOUNT_UID,
+    SECRET_SERVICE_ACCOUNT_TOKEN,
+)
 from kajitori.apiserver.authn.service_accounts import TokenIssuer
 from kajitori.apiserver.requests.interfaces import Objects
 
 log = logging.getLogger(__name__)
-
-TYPE = "kubernetes.io/service-account-token"
-_ACCOUNT, _ACCOUNT_UID = "kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"
 
 
 def _decoded(text: str) -> str:
@@ -51,10 +53,10 @@ class LegacyTokens:
                 stop()
 
     def _secret_changed(self, event: str, secret: Object) -> None:
-        if secret.get("type") != TYPE:
+        if secret.get("type") != SECRET_SERVICE_ACCOUNT_TOKEN:
             return
         key = key_of(secret)
-        account = ObjectKey(key.namespace, annotations_of(secret).get(_ACCOUNT, ""))
+        account = ObjectKey(key.namespace, annotations_of(secret).get(ANNOTATION_SERVICE_ACCOUNT_NAME, ""))
         if event == "DELETED":
             self._by_account.get(account, set()).discard(key)
             return
@@ -94,12 +96,12 @@ class LegacyTokens:
 
     async def _account(self, secret: Object) -> Object | None:
         """The Secret's service account; None if it was deleted, or replaced by another of the same name."""
-        name = annotations_of(secret).get(_ACCOUNT, "")
+        name = annotations_of(secret).get(ANNOTATION_SERVICE_ACCOUNT_NAME, "")
         try:
             account = await self._objects.get(core.SERVICE_ACCOUNT, name, secret["metadata"]["namespace"])
         except NotFound:
             return None
-        wanted = annotations_of(secret).get(_ACCOUNT_UID, "")
+        wanted = annotations_of(secret).get(ANNOTATION_SERVICE_ACCOUNT_UID, "")
         return account if wanted in ("", uid_of(account)) else None
 
     def filled(self, secret: Object, account: Object) -> Object:
@@ -110,7 +112,11 @@ class LegacyTokens:
             data["token"] = base64.b64encode(token.encode()).decode()
         data["ca.crt"] = base64.b64encode(self._cas()).decode()
         data["namespace"] = base64.b64encode(secret["metadata"]["namespace"].encode()).decode()
-        annotations = {**annotations_of(secret), _ACCOUNT: name_of(account), _ACCOUNT_UID: uid_of(account)}
+        annotations = {
+            **annotations_of(secret),
+            ANNOTATION_SERVICE_ACCOUNT_NAME: name_of(account),
+            ANNOTATION_SERVICE_ACCOUNT_UID: uid_of(account),
+        }
         if data == secret.get("data") and annotations == annotations_of(secret):
             return secret
         return {**secret, "data": data, "metadata": {**secret["metadata"], "annotations": annotations}}

@@ -18,6 +18,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp
+from kajitori.api.well_known import LABEL_IP_ADDRESS_MANAGED_BY
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit.addresses import Address
@@ -35,7 +36,6 @@ SETTLED_S = 60.0
 """A claim of this age whose Service does not exist is abandoned. The Service of a younger one may be about to be
 written."""
 
-_MANAGED_BY = "ipaddress.kubernetes.io/managed-by"
 _MANAGER = "ipallocator.k8s.io"
 
 
@@ -66,7 +66,7 @@ class Claim:
         return str(self.number)
 
     def document(self, service: Object) -> Object:
-        metadata: Object = {"name": self.name, "labels": {_MANAGED_BY: _MANAGER}}
+        metadata: Object = {"name": self.name, "labels": {LABEL_IP_ADDRESS_MANAGED_BY: _MANAGER}}
         if not isinstance(self.number, int):
             metadata["labels"]["ipaddress.kubernetes.io/ip-family"] = f"IPv{self.number.version}"
         parent = {"resource": "services", "namespace": namespace_of(service), "name": name_of(service)}
@@ -169,7 +169,7 @@ class ServiceClaims:
     async def _left_behind(self, claim: Claim, found: Object) -> bool:
         """Whether the claim is abandoned: an API server made it, long enough ago, and its Service does not hold the
         number."""
-        if (found["metadata"].get("labels") or {}).get(_MANAGED_BY) != _MANAGER:
+        if (found["metadata"].get("labels") or {}).get(LABEL_IP_ADDRESS_MANAGED_BY) != _MANAGER:
             return False
         age_s = self._clock.now() - parse_timestamp(found["metadata"]["creationTimestamp"])
         return age_s >= SETTLED_S and not await self._is_held(claim, found)
@@ -227,7 +227,7 @@ class ServiceClaims:
     def _present(self, resource: Resource) -> Iterator[tuple[Claim, Object]]:
         """The claims that an API server could have made."""
         for obj in self._objects.cached_list(resource):
-            if (obj["metadata"].get("labels") or {}).get(_MANAGED_BY) == _MANAGER:
+            if (obj["metadata"].get("labels") or {}).get(LABEL_IP_ADDRESS_MANAGED_BY) == _MANAGER:
                 name = name_of(obj)
                 yield Claim(resource, ip_address(name) if resource is networking.IP_ADDRESS else int(name)), obj
 

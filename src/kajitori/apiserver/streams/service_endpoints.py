@@ -6,9 +6,8 @@ from collections.abc import Iterable
 from kajitori.api.errors import NotFound, ServiceUnavailable
 from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object, name_of
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.apiserver.requests.interfaces import Objects
-
-_SERVICE_NAME = "kubernetes.io/service-name"
 
 
 class ServiceEndpoints:
@@ -48,7 +47,7 @@ class ServiceEndpoints:
         return [
             endpoint_slice
             for endpoint_slice in self._objects.cached_list(discovery.ENDPOINT_SLICE, service["metadata"]["namespace"])
-            if (endpoint_slice["metadata"].get("labels") or {}).get(_SERVICE_NAME) == name_of(service)
+            if (endpoint_slice["metadata"].get("labels") or {}).get(LABEL_SERVICE_NAME) == name_of(service)
         ]
 
     def _is_pod(self, service: Object, endpoint: Object, address: str) -> bool:

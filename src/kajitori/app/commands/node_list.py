@@ -5,13 +5,12 @@ from pathlib import Path
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_is, labels_of, name_of
 from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.well_known import LABEL_ROLE_PREFIX
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import ClusterRecord, require_server
 from kajitori.cluster.reports import NodeSummary
-
-_ROLE = "node-role.kubernetes.io/"
 
 
 def list_nodes(data_dir: Path) -> list[NodeSummary]:
@@ -30,7 +29,7 @@ def summary_of(node: Object, record: ClusterRecord) -> NodeSummary:
         name=name,
         status=("Ready" if condition_is(node, "Ready") else "NotReady") + cordoned,
         type="simulated" if SIMULATED in labels else "local" if name in record.node_names else "remote",
-        roles=sorted(label.removeprefix(_ROLE) for label in labels if label.startswith(_ROLE)),
+        roles=sorted(label.removeprefix(LABEL_ROLE_PREFIX) for label in labels if label.startswith(LABEL_ROLE_PREFIX)),
         address=next(addresses, ""),
         version=(status.get("nodeInfo") or {}).get("kubeletVersion", ""),
     )

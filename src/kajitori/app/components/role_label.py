@@ -6,7 +6,7 @@ import logging
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import labels_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
@@ -21,8 +21,8 @@ async def label_own_node(client: Client, node: str, clock: Clock) -> None:
     failures = 0
     while True:
         try:
-            if CONTROL_PLANE_LABEL not in labels_of(await client.get(NODE, node)):
-                await client.patch(NODE, node, {"metadata": {"labels": {CONTROL_PLANE_LABEL: ""}}})
+            if LABEL_ROLE_CONTROL_PLANE not in labels_of(await client.get(NODE, node)):
+                await client.patch(NODE, node, {"metadata": {"labels": {LABEL_ROLE_CONTROL_PLANE: ""}}})
             await asyncio.Event().wait()
         except (StatusError, Disconnected) as error:
             failures += 1

@@ -4,14 +4,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from kajitori.api.well_known import SIGNER_CLIENT, SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import IN_API_SERVER, Choice, UnknownController
 
 SIGNERS = {
-    "kubelet-serving": "kubernetes.io/kubelet-serving",
-    "kubelet-client": "kubernetes.io/kube-apiserver-client-kubelet",
-    "kube-apiserver-client": "kubernetes.io/kube-apiserver-client",
+    "kubelet-serving": SIGNER_KUBELET_SERVING,
+    "kubelet-client": SIGNER_KUBELET_CLIENT,
+    "kube-apiserver-client": SIGNER_CLIENT,
 }
 """The signers, by the part of the option names that stands for them."""
 _YEAR_S = 365 * 86400.0

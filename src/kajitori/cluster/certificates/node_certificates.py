@@ -13,6 +13,7 @@ from cryptography.x509.oid import NameOID
 from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
 from kajitori.api.meta import Object, condition_of, name_of
 from kajitori.api.objects.machines import NODE_IS_ALIVE
+from kajitori.api.well_known import SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING
 from kajitori.apiserver.authn.pki import Pair, key_pem
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
@@ -33,8 +34,8 @@ class NodeIsAlive(CommandError):
     """The cluster considers the node of this name alive, so a token does not get its certificate."""
 
 
-CLIENT = Purpose("kubernetes.io/kube-apiserver-client-kubelet", ("digital signature", "client auth"))
-SERVING = Purpose("kubernetes.io/kubelet-serving", ("digital signature", "server auth"))
+CLIENT = Purpose(SIGNER_KUBELET_CLIENT, ("digital signature", "client auth"))
+SERVING = Purpose(SIGNER_KUBELET_SERVING, ("digital signature", "server auth"))
 
 
 async def signed_pair(client: Client, node: str, purpose: Purpose, clock: Clock, names: Sequence[str] = ()) -> Pair:

@@ -8,7 +8,8 @@ from dataclasses import replace
 from kajitori.api.errors import NotFound, StatusError, TooManyRequests
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
-from kajitori.api.objects.pods import MIRROR, is_terminal
+from kajitori.api.objects.pods import is_terminal
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
@@ -101,7 +102,7 @@ def _movable(pods: list[Object]) -> Iterator[Object]:
     for pod in pods:
         owners = pod["metadata"].get("ownerReferences") or ()
         of_daemon_set = any(owner.get("kind") == "DaemonSet" and owner.get("controller") for owner in owners)
-        if not of_daemon_set and MIRROR not in annotations_of(pod) and not is_terminal(pod):
+        if not of_daemon_set and ANNOTATION_MIRROR_POD not in annotations_of(pod) and not is_terminal(pod):
             yield pod
 
 

@@ -9,12 +9,13 @@ from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, ke
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import phase
 from kajitori.api.selectors import LabelSelector, from_label_selector
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.daemonset.placement import make_pod
 from kajitori.controllers.daemonset.plan import plan, status_of
-from kajitori.controllers.history import POD_HASH_LABEL, History, pod_hash
+from kajitori.controllers.history import History, pod_hash
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import next_available_s
 from kajitori.kit.backoff import Backoff
@@ -44,7 +45,7 @@ class DaemonSetController(Controller):
         self.sets = context.informer(DAEMON_SET)
         self.pods = context.index_by_controller(POD)
         self.nodes = context.informer(NODE)
-        self.history = History(context, DAEMON_SET, POD_HASH_LABEL)
+        self.history = History(context, DAEMON_SET, LABEL_CONTROLLER_REVISION_HASH)
         self.events = context.recorder(self.name)
         self._failures: dict[ObjectKey, dict[str, Failures]] = {}
         """Failures by DaemonSet and node."""
@@ -82,7 +83,7 @@ class DaemonSetController(Controller):
         )
         if error is not None:
             raise error
-        used = {labels_of(p).get(POD_HASH_LABEL, "") for p in left}
+        used = {labels_of(p).get(LABEL_CONTROLLER_REVISION_HASH, "") for p in left}
         live = {name_of(r) for r in self.history.of(daemonset) if pod_hash(r) in used} | {name_of(revision)}
         await self.history.truncate(daemonset, live)
         waits = [*resting.values(), next_available_s(left, daemonset["spec"].get("minReadySeconds") or 0, now_s)]
@@ -96,8 +97,10 @@ class DaemonSetController(Controller):
         doubles = [r for r in self.history.of(daemonset) if name_of(r) != name_of(kept) and r["data"] == kept["data"]]
         hashes = {pod_hash(revision) for revision in doubles}
         for pod in pods:
-            if labels_of(pod).get(POD_HASH_LABEL) in hashes:
-                await self.writes.patch(POD, pod, {"metadata": {"labels": {POD_HASH_LABEL: pod_hash(kept)}}})
+            if labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) in hashes:
+                await self.writes.patch(
+                    POD, pod, {"metadata": {"labels": {LABEL_CONTROLLER_REVISION_HASH: pod_hash(kept)}}}
+                )
         for revision in doubles:
             await self.writes.delete(CONTROLLER_REVISION, revision)
         return bool(doubles)
@@ -129,7 +132,7 @@ class DaemonSetController(Controller):
     async def _carry_out(
         self, daemonset: Object, create: list[str], delete: list[Object], digest: str
     ) -> Exception | None:
-        labels = {POD_HASH_LABEL: digest}
+        labels = {LABEL_CONTROLLER_REVISION_HASH: digest}
         generation = annotations_of(daemonset).get(GENERATION_ANNOTATION)
         if generation:
             labels[GENERATION_LABEL] = generation

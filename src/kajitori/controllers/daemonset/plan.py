@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of
 from kajitori.api.objects.pods import is_ready, is_terminal, phase
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.daemonset.placement import by_node, fit
-from kajitori.controllers.history import POD_HASH_LABEL
 from kajitori.controllers.pods import is_available
 from kajitori.controllers.replicas import resolve
 
@@ -75,7 +75,7 @@ def _is_available(daemonset: Object, pod: Object, now_s: float) -> bool:
 
 
 def _is_current(pod: Object, digest: str) -> bool:
-    return labels_of(pod).get(POD_HASH_LABEL) == digest
+    return labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) == digest
 
 
 def _manage(

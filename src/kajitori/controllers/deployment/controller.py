@@ -19,6 +19,7 @@ from kajitori.api.meta import (
 )
 from kajitori.api.objects.pods import is_terminal
 from kajitori.api.selectors import LabelSelector, from_label_selector
+from kajitori.api.well_known import ANNOTATION_REVISION
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
@@ -155,11 +156,11 @@ class DeploymentController(Controller):
         if statuses.deadline_s(deployment) is not None and condition_of(deployment, "Progressing") is None:
             message = f'Found new replica set "{name_of(new)}"'
             status = statuses.with_progressing(deployment, "True", statuses.FOUND, message, self.clock.now())
-        return self._with_revision(deployment, annotations[revisions.REVISION], status), new
+        return self._with_revision(deployment, annotations[ANNOTATION_REVISION], status), new
 
     def _with_revision(self, deployment: Object, revision: str, status: Object) -> Object:
         """The Deployment as `_sync_status` will write it: one write stores the revision and the round's status."""
-        annotations = {**annotations_of(deployment), revisions.REVISION: revision}
+        annotations = {**annotations_of(deployment), ANNOTATION_REVISION: revision}
         return {**deployment, "metadata": {**deployment["metadata"], "annotations": annotations}, "status": status}
 
     async def _create_new(self, deployment: Object, old: list[Object]) -> tuple[Object, Object, list[Object]]:

@@ -4,19 +4,24 @@ import copy
 from collections.abc import Iterable, Sequence
 
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, owner_reference, uid_of
+from kajitori.api.well_known import ANNOTATION_LAST_APPLIED, ANNOTATION_REVISION, LABEL_POD_TEMPLATE_HASH
 from kajitori.controllers.deployment.scaling import DESIRED_REPLICAS, MAX_REPLICAS, max_surge
 from kajitori.controllers.hashing import template_hash
 from kajitori.controllers.replicas import replicas_of
 from kajitori.controllers.templates import make_equal_pods
 from kajitori.kit.numbers import unsigned
 
-REVISION = "deployment.kubernetes.io/revision"
 REVISION_HISTORY = "deployment.kubernetes.io/revision-history"
-HASH_LABEL = "pod-template-hash"
-LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 ROLLBACK_TO = "deprecated.deployment.rollback.to"
 
-_NOT_COPIED = {LAST_APPLIED, REVISION, REVISION_HISTORY, DESIRED_REPLICAS, MAX_REPLICAS, ROLLBACK_TO}
+_NOT_COPIED = {
+    ANNOTATION_LAST_APPLIED,
+    ANNOTATION_REVISION,
+    REVISION_HISTORY,
+    DESIRED_REPLICAS,
+    MAX_REPLICAS,
+    ROLLBACK_TO,
+}
 # Upstream's limit on the length of one ReplicaSet's list of past revisions.
 _HISTORY_LENGTH_MAX = 2000
 _UNLIMITED = 2**31 - 1
@@ -24,7 +29,7 @@ _NAME_LENGTH_MAX = 253
 
 
 def revision_of(obj: Object) -> int:
-    text = annotations_of(obj).get(REVISION, "0")
+    text = annotations_of(obj).get(ANNOTATION_REVISION, "0")
     return unsigned(text) or 0
 
 
@@ -42,7 +47,7 @@ def same_template(deployment: Object, replica_set: Object) -> bool:
 
 def _without_hash(template: Object) -> Object:
     meta = template.get("metadata") or {}
-    labels = {key: value for key, value in (meta.get("labels") or {}).items() if key != HASH_LABEL}
+    labels = {key: value for key, value in (meta.get("labels") or {}).items() if key != LABEL_POD_TEMPLATE_HASH}
     rest = {key: value for key, value in meta.items() if value and key != "labels" and key != "creationTimestamp"}
     return {**template, "metadata": {**rest, "labels": labels}}
 
@@ -68,9 +73,9 @@ def annotations_for(deployment: Object, replica_set: Object | None, revision: in
     """The annotations for the set of the current template; those written by others are kept."""
     annotations = dict(annotations_of(replica_set)) if replica_set is not None else {}
     annotations |= {k: v for k, v in annotations_of(deployment).items() if k not in _NOT_COPIED}
-    old = annotations.get(REVISION)
+    old = annotations.get(ANNOTATION_REVISION)
     if (unsigned(old or "") or 0) < revision:
-        annotations[REVISION] = str(revision)
+        annotations[ANNOTATION_REVISION] = str(revision)
         if replica_set is not None and old:
             annotations[REVISION_HISTORY] = _remember(annotations.get(REVISION_HISTORY, ""), old)
     return annotations
@@ -90,9 +95,9 @@ def make_replica_set(deployment: Object, replicas: int, revision: int) -> Object
     template = copy.deepcopy(deployment["spec"]["template"])
     pod_hash = template_hash(template, (deployment.get("status") or {}).get("collisionCount"))
     meta = template.setdefault("metadata", {})
-    meta["labels"] = {**(meta.get("labels") or {}), HASH_LABEL: pod_hash}
+    meta["labels"] = {**(meta.get("labels") or {}), LABEL_POD_TEMPLATE_HASH: pod_hash}
     selector = copy.deepcopy(deployment["spec"]["selector"])
-    selector["matchLabels"] = {**(selector.get("matchLabels") or {}), HASH_LABEL: pod_hash}
+    selector["matchLabels"] = {**(selector.get("matchLabels") or {}), LABEL_POD_TEMPLATE_HASH: pod_hash}
     spec: Object = {"replicas": replicas, "selector": selector, "template": template}
     if deployment["spec"].get("minReadySeconds"):
         spec["minReadySeconds"] = deployment["spec"]["minReadySeconds"]

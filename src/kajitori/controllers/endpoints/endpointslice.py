@@ -6,13 +6,12 @@ from kajitori.api.kinds.core import NODE, POD, SERVICE
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import node_name
+from kajitori.api.well_known import LABEL_HEADLESS, LABEL_SERVICE_NAME, LABEL_SLICE_MANAGED_BY, LABEL_ZONE
 from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.endpoints import slices, topology
 from kajitori.controllers.endpoints.service_pods import (
-    HEADLESS_LABEL,
-    ZONE_LABEL,
     address_type,
     address_types,
     endpoint,
@@ -32,8 +31,8 @@ BY_SERVICE = "service of slice"
 
 
 def slice_service_keys(obj: Object) -> list[str]:
-    service = labels_of(obj).get(slices.SERVICE_NAME_LABEL)
-    manager = labels_of(obj).get(slices.MANAGED_BY_LABEL)
+    service = labels_of(obj).get(LABEL_SERVICE_NAME)
+    manager = labels_of(obj).get(LABEL_SLICE_MANAGED_BY)
     return [f"{manager} {namespace_of(obj)}/{service}"] if service and manager else []
 
 
@@ -147,10 +146,10 @@ class EndpointSliceController(Controller):
 
 
 def slice_template(service: Object) -> slices.SliceTemplate:
-    labels = {key: value for key, value in labels_of(service).items() if key != HEADLESS_LABEL}
-    labels |= {slices.SERVICE_NAME_LABEL: name_of(service), slices.MANAGED_BY_LABEL: MANAGER}
+    labels = {key: value for key, value in labels_of(service).items() if key != LABEL_HEADLESS}
+    labels |= {LABEL_SERVICE_NAME: name_of(service), LABEL_SLICE_MANAGED_BY: MANAGER}
     if is_headless(service):
-        labels[HEADLESS_LABEL] = ""
+        labels[LABEL_HEADLESS] = ""
     return slices.SliceTemplate(service, name_of(service), labels)
 
 
@@ -163,7 +162,7 @@ def stamped(piece: Object, time: str) -> Object:
 
 
 def _zone(node: Object) -> str:
-    return labels_of(node).get(ZONE_LABEL, "")
+    return labels_of(node).get(LABEL_ZONE, "")
 
 
 def _service_changed(new: Object, old: Object) -> bool:
@@ -176,6 +175,6 @@ def _service_changed(new: Object, old: Object) -> bool:
 
 def _service_of(obj: Object) -> list[ObjectKey]:
     """The Service of a managed slice: if someone else changes or deletes the slice, it must be restored."""
-    if labels_of(obj).get(slices.MANAGED_BY_LABEL) != MANAGER:
+    if labels_of(obj).get(LABEL_SLICE_MANAGED_BY) != MANAGER:
         return []
-    return [ObjectKey(namespace_of(obj), labels_of(obj).get(slices.SERVICE_NAME_LABEL, ""))]
+    return [ObjectKey(namespace_of(obj), labels_of(obj).get(LABEL_SERVICE_NAME, ""))]

@@ -17,10 +17,10 @@ from kajitori.api.meta import (
     uid_of,
 )
 from kajitori.api.objects.pods import is_ready, node_name
+from kajitori.api.well_known import LABEL_ENDPOINTS_MANAGED_BY, LABEL_HEADLESS
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.endpoints.service_pods import (
-    HEADLESS_LABEL,
     address_type,
     address_types,
     has_hostname,
@@ -34,7 +34,6 @@ from kajitori.controllers.endpoints.service_pods import (
 )
 from kajitori.controllers.endpoints.trigger_times import TriggerTimes, stamp
 
-MANAGED_BY_LABEL = "endpoints.kubernetes.io/managed-by"
 MANAGER = "endpoint-controller"
 OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity"
 ADDRESSES_MAX = 1000
@@ -64,7 +63,7 @@ class EndpointsController(Controller):
     def _mine(self, endpoints: Object) -> list[ObjectKey]:
         """Endpoints with a Service, and this controller's leftovers; none that a user wrote ahead of the Service."""
         key = key_of(endpoints)
-        ours = labels_of(endpoints).get(MANAGED_BY_LABEL) == MANAGER
+        ours = labels_of(endpoints).get(LABEL_ENDPOINTS_MANAGED_BY) == MANAGER
         return [key] if ours or self.services.get(key) is not None else []
 
     async def reconcile(self, key: ObjectKey) -> float | None:
@@ -91,10 +90,10 @@ class EndpointsController(Controller):
 def make_endpoints(service: Object, pods: list[Object], present: Object | None) -> Object:
     """The Endpoints that the Service should have. They contain only the Service's first address family."""
     family = address_types(service)[0]
-    labels = {key: value for key, value in labels_of(service).items() if key != HEADLESS_LABEL}
-    labels[MANAGED_BY_LABEL] = MANAGER
+    labels = {key: value for key, value in labels_of(service).items() if key != LABEL_HEADLESS}
+    labels[LABEL_ENDPOINTS_MANAGED_BY] = MANAGER
     if is_headless(service):
-        labels[HEADLESS_LABEL] = ""
+        labels[LABEL_HEADLESS] = ""
     annotations = {k: v for k, v in (annotations_of(present) if present else {}).items() if k != OVER_CAPACITY}
     entries = _entries(service, pods, family)
     if len(entries) > ADDRESSES_MAX:

@@ -5,6 +5,12 @@ from collections.abc import Iterable
 from kajitori.api.kinds.core import ENDPOINTS, SERVICE
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, labels_of, name_of, namespace_of
+from kajitori.api.well_known import (
+    ANNOTATION_LAST_APPLIED,
+    LABEL_SERVICE_NAME,
+    LABEL_SKIP_MIRROR,
+    LABEL_SLICE_MANAGED_BY,
+)
 from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
@@ -14,9 +20,7 @@ from kajitori.controllers.endpoints.service_pods import address_type
 from kajitori.controllers.endpoints.trigger_times import ANNOTATION as TRIGGER_TIME
 
 MANAGER = "endpointslicemirroring-controller.k8s.io"
-SKIP_LABEL = "endpointslice.kubernetes.io/skip-mirror"
 LEADER = "control-plane.alpha.kubernetes.io/leader"
-LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 class EndpointSliceMirroringController(Controller):
@@ -67,7 +71,7 @@ class EndpointSliceMirroringController(Controller):
 def is_mirrored(endpoints: Object) -> bool:
     """Whether the Endpoints get slices. Those once made for a selector do too: users remove it to write their own."""
     return (
-        labels_of(endpoints).get(SKIP_LABEL) != "true"
+        labels_of(endpoints).get(LABEL_SKIP_MIRROR) != "true"
         and LEADER not in annotations_of(endpoints)
         and not is_deleting(endpoints)
     )
@@ -103,10 +107,12 @@ def _port(port: Object) -> Object:
 
 
 def _slice_template(endpoints: Object) -> slices.SliceTemplate:
-    labels = {key: value for key, value in labels_of(endpoints).items() if key != SKIP_LABEL}
-    labels |= {slices.SERVICE_NAME_LABEL: name_of(endpoints), slices.MANAGED_BY_LABEL: MANAGER}
+    labels = {key: value for key, value in labels_of(endpoints).items() if key != LABEL_SKIP_MIRROR}
+    labels |= {LABEL_SERVICE_NAME: name_of(endpoints), LABEL_SLICE_MANAGED_BY: MANAGER}
     annotations = {
-        key: value for key, value in annotations_of(endpoints).items() if key not in (LAST_APPLIED, TRIGGER_TIME)
+        key: value
+        for key, value in annotations_of(endpoints).items()
+        if key not in (ANNOTATION_LAST_APPLIED, TRIGGER_TIME)
     }
     return slices.SliceTemplate(endpoints, name_of(endpoints), labels, annotations)
 
@@ -116,6 +122,6 @@ def _selector(service: Object) -> Object:
 
 
 def _endpoints_of(obj: Object) -> list[ObjectKey]:
-    if labels_of(obj).get(slices.MANAGED_BY_LABEL) != MANAGER:
+    if labels_of(obj).get(LABEL_SLICE_MANAGED_BY) != MANAGER:
         return []
-    return [ObjectKey(namespace_of(obj), labels_of(obj).get(slices.SERVICE_NAME_LABEL, ""))]
+    return [ObjectKey(namespace_of(obj), labels_of(obj).get(LABEL_SERVICE_NAME, ""))]

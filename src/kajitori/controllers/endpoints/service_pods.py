@@ -5,8 +5,6 @@ from collections.abc import Iterable, Mapping
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import is_ready, is_sidecar, is_terminal, node_name
 
-ZONE_LABEL = "topology.kubernetes.io/zone"
-HEADLESS_LABEL = "service.kubernetes.io/headless"
 ZONE_AWARE = ("PreferClose", "PreferSameZone", "PreferSameNode")
 
 

@@ -7,8 +7,6 @@ from dataclasses import dataclass, field
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, owner_reference
 from kajitori.controllers.endpoints.trigger_times import ANNOTATION as TRIGGER_TIME
 
-SERVICE_NAME_LABEL = "kubernetes.io/service-name"
-MANAGED_BY_LABEL = "endpointslice.kubernetes.io/managed-by"
 ENDPOINTS_PER_SLICE_MAX = 100
 
 

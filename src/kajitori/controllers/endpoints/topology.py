@@ -8,15 +8,18 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 
 from kajitori.api.meta import Object, annotations_of, condition_is, labels_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
 from kajitori.api.values.quantity import milli
-from kajitori.controllers.endpoints.service_pods import ZONE_LABEL
+from kajitori.api.well_known import (
+    ANNOTATION_TOPOLOGY_HINTS,
+    ANNOTATION_TOPOLOGY_MODE,
+    LABEL_ROLE_CONTROL_PLANE,
+    LABEL_ROLE_MASTER,
+    LABEL_ZONE,
+)
 
-MODE = "service.kubernetes.io/topology-mode"
-FORMER_MODE = "service.kubernetes.io/topology-aware-hints"
 OVERLOAD_MAX = 0.2
 """The share by which an endpoint may be loaded above the average."""
-_CONTROL_PLANE = (CONTROL_PLANE_LABEL, "node-role.kubernetes.io/master")
+_CONTROL_PLANE = (LABEL_ROLE_CONTROL_PLANE, LABEL_ROLE_MASTER)
 
 
 class NoHints(Exception):
@@ -25,14 +28,14 @@ class NoHints(Exception):
 
 def is_wanted(service: Object) -> bool:
     annotations = annotations_of(service)
-    return annotations.get(FORMER_MODE, annotations.get(MODE)) in ("Auto", "auto")
+    return annotations.get(ANNOTATION_TOPOLOGY_HINTS, annotations.get(ANNOTATION_TOPOLOGY_MODE)) in ("Auto", "auto")
 
 
 def capacity_of(node: Object) -> tuple[str, int] | None:
     """The node's zone and CPU in thousandths; None for a node that does not count."""
     if any(role in labels_of(node) for role in _CONTROL_PLANE) or not condition_is(node, "Ready"):
         return None
-    return labels_of(node).get(ZONE_LABEL, ""), milli(
+    return labels_of(node).get(LABEL_ZONE, ""), milli(
         ((node.get("status") or {}).get("allocatable") or {}).get("cpu", 0)
     )
 

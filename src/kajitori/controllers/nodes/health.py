@@ -5,22 +5,31 @@ Taints follow conditions (KEP-382): NoSchedule keeps new pods away, NoExecute ev
 
 from kajitori.api.meta import Object, condition_of, labels_of
 from kajitori.api.times import timestamp
-
-NOT_READY = "node.kubernetes.io/not-ready"
-UNREACHABLE = "node.kubernetes.io/unreachable"
-UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
+from kajitori.api.well_known import (
+    LABEL_ARCH,
+    LABEL_BETA_ARCH,
+    LABEL_BETA_OS,
+    LABEL_OS,
+    TAINT_DISK_PRESSURE,
+    TAINT_MEMORY_PRESSURE,
+    TAINT_NETWORK_UNAVAILABLE,
+    TAINT_NOT_READY,
+    TAINT_PID_PRESSURE,
+    TAINT_UNREACHABLE,
+    TAINT_UNSCHEDULABLE,
+)
 
 # condition -> status -> taint
 _BY_CONDITION = {
-    "Ready": {"False": NOT_READY, "Unknown": UNREACHABLE},
-    "MemoryPressure": {"True": "node.kubernetes.io/memory-pressure"},
-    "DiskPressure": {"True": "node.kubernetes.io/disk-pressure"},
-    "PIDPressure": {"True": "node.kubernetes.io/pid-pressure"},
-    "NetworkUnavailable": {"True": "node.kubernetes.io/network-unavailable"},
+    "Ready": {"False": TAINT_NOT_READY, "Unknown": TAINT_UNREACHABLE},
+    "MemoryPressure": {"True": TAINT_MEMORY_PRESSURE},
+    "DiskPressure": {"True": TAINT_DISK_PRESSURE},
+    "PIDPressure": {"True": TAINT_PID_PRESSURE},
+    "NetworkUnavailable": {"True": TAINT_NETWORK_UNAVAILABLE},
 }
-_NO_SCHEDULE = {UNSCHEDULABLE, *(key for taints in _BY_CONDITION.values() for key in taints.values())}
-_NO_EXECUTE = {NOT_READY, UNREACHABLE}
-_OLD_LABELS = {"kubernetes.io/os": "beta.kubernetes.io/os", "kubernetes.io/arch": "beta.kubernetes.io/arch"}
+_NO_SCHEDULE = {TAINT_UNSCHEDULABLE, *(key for taints in _BY_CONDITION.values() for key in taints.values())}
+_NO_EXECUTE = {TAINT_NOT_READY, TAINT_UNREACHABLE}
+_OLD_LABELS = {LABEL_OS: LABEL_BETA_OS, LABEL_ARCH: LABEL_BETA_ARCH}
 _WATCHED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 
 
@@ -94,7 +103,7 @@ def _keys(node: Object) -> list[str]:
         if key:
             keys.append(key)
     if node["spec"].get("unschedulable"):
-        keys.append(UNSCHEDULABLE)
+        keys.append(TAINT_UNSCHEDULABLE)
     return keys
 
 

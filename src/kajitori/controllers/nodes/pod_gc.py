@@ -5,9 +5,9 @@ from collections.abc import Iterable
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of
-from kajitori.api.objects.csi import OUT_OF_SERVICE
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.api.well_known import TAINT_OUT_OF_SERVICE
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context
@@ -72,7 +72,7 @@ class PodGarbageCollector(Controller):
         return (
             node is not None
             and not condition_is(node, "Ready")
-            and any(taint["key"] == OUT_OF_SERVICE for taint in taints_of(node))
+            and any(taint["key"] == TAINT_OUT_OF_SERVICE for taint in taints_of(node))
         )
 
     async def reconcile(self, key: ObjectKey) -> float | None:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import ObjectKey, labels_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
 
@@ -30,7 +30,7 @@ class NodeRoleController(Controller):
         if (
             node
             and key.name in self.context.settings.control_plane_nodes
-            and CONTROL_PLANE_LABEL not in labels_of(node)
+            and LABEL_ROLE_CONTROL_PLANE not in labels_of(node)
         ):
-            await self.writes.patch(NODE, node, {"metadata": {"labels": {CONTROL_PLANE_LABEL: ""}}})
+            await self.writes.patch(NODE, node, {"metadata": {"labels": {LABEL_ROLE_CONTROL_PLANE: ""}}})
         return None

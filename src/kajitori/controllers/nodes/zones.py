@@ -12,12 +12,13 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.well_known import LABEL_BETA_REGION, LABEL_BETA_ZONE, LABEL_REGION, LABEL_ZONE
 from kajitori.controllers.nodes.health import is_ready
 from kajitori.controllers.settings import EvictionRates
 
 EXCLUDED = "node.kubernetes.io/exclude-disruption"
-_REGIONS = ("topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region")
-_ZONES = ("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone")
+_REGIONS = (LABEL_REGION, LABEL_BETA_REGION)
+_ZONES = (LABEL_ZONE, LABEL_BETA_ZONE)
 _FEW = 2
 """A zone with no more nodes down than this is never disrupted."""
 

@@ -8,10 +8,11 @@ from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import phase
 from kajitori.api.selectors import LabelSelector, from_label_selector
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
-from kajitori.controllers.history import POD_HASH_LABEL, REVISION_HASH_LABEL, History, template_of
+from kajitori.controllers.history import REVISION_HASH_LABEL, History, template_of
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import next_available_s
 from kajitori.controllers.statefulset import identity
@@ -67,7 +68,7 @@ class StatefulSetController(Controller):
         await self.writes.update_status(STATEFUL_SET, statefulset, status)
         if error is not None:
             raise error
-        used = {labels_of(p).get(POD_HASH_LABEL, "") for p in left}
+        used = {labels_of(p).get(LABEL_CONTROLLER_REVISION_HASH, "") for p in left}
         await self.history.truncate(
             statefulset, {revisions.current, revisions.update, status["currentRevision"], *used}
         )

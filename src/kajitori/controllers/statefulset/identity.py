@@ -4,7 +4,7 @@ import copy
 import re
 
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
-from kajitori.controllers.history import POD_HASH_LABEL
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.pods import pod_from_template
 
 POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name"
@@ -36,7 +36,7 @@ def claim_templates(statefulset: Object) -> list[Object]:
 
 def make_pod(statefulset: Object, template: Object, revision: str, ordinal: int) -> Object:
     pod = pod_from_template(template, statefulset, name=pod_name(statefulset, ordinal))
-    pod["metadata"]["labels"] |= _labels(statefulset, ordinal) | {POD_HASH_LABEL: revision}
+    pod["metadata"]["labels"] |= _labels(statefulset, ordinal) | {LABEL_CONTROLLER_REVISION_HASH: revision}
     spec = pod["spec"]
     spec["hostname"] = pod_name(statefulset, ordinal)
     if statefulset["spec"].get("serviceName"):

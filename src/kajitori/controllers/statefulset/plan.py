@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, is_deleting, labels_of
 from kajitori.api.objects.pods import is_ready, is_terminal, phase
-from kajitori.controllers.history import POD_HASH_LABEL
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.pods import is_available
 from kajitori.controllers.replicas import replicas_of, resolve
 from kajitori.controllers.statefulset.identity import first_ordinal, ordinal_of
@@ -156,7 +156,7 @@ def _update(
     for ordinal in sorted((o for o in present if o >= floor), reverse=True):
         pod = present[ordinal]
         healthy = _is_healthy(statefulset, pod, now_s)
-        if labels_of(pod).get(POD_HASH_LABEL) != revisions.update and not is_deleting(pod):
+        if labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) != revisions.update and not is_deleting(pod):
             if under_way and healthy and unavailable >= allowed:
                 return
             result.actions.append(Delete(pod))
@@ -178,7 +178,7 @@ def status_of(
     alive = [pod for pod in mine if not is_deleting(pod)]
 
     def of_revision(revision: str) -> int:
-        return sum(labels_of(pod).get(POD_HASH_LABEL) == revision for pod in alive)
+        return sum(labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) == revision for pod in alive)
 
     status: Object = {
         "replicas": len(mine),

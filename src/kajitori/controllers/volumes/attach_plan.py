@@ -4,7 +4,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, condition_is, is_deleting
-from kajitori.api.objects.csi import OUT_OF_SERVICE, VolumeId, names_in_use
+from kajitori.api.objects.csi import VolumeId, names_in_use
+from kajitori.api.well_known import TAINT_OUT_OF_SERVICE
 
 UNMOUNT_TIMEOUT_S = 360.0
 """How long an unhealthy node has to unmount a volume before it is detached anyway."""
@@ -65,4 +66,4 @@ def is_exclusive(volume: Object) -> bool:
 
 
 def _is_out_of_service(node: Object) -> bool:
-    return any(taint["key"] == OUT_OF_SERVICE for taint in (node.get("spec") or {}).get("taints") or ())
+    return any(taint["key"] == TAINT_OUT_OF_SERVICE for taint in (node.get("spec") or {}).get("taints") or ())

@@ -7,13 +7,12 @@ from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.default_classes import OF_STORAGE, default_class, is_default
 from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.api.well_known import ANNOTATION_BIND_COMPLETED, ANNOTATION_BOUND_BY_CONTROLLER, NO_PROVISIONER
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own
 from kajitori.controllers.volumes.free import FreeVolumes
 from kajitori.controllers.volumes.matching import (
-    BIND_COMPLETED,
-    BOUND_BY_CONTROLLER,
     class_of,
     mismatch,
     names_no_class,
@@ -24,7 +23,6 @@ from kajitori.controllers.volumes.matching import (
 from kajitori.controllers.volumes.protection import BY_CLAIM, claim_values, claims_of
 
 PROVISIONER_ANNOTATIONS = ("volume.beta.kubernetes.io/storage-provisioner", "volume.kubernetes.io/storage-provisioner")
-NO_PROVISIONER = "kubernetes.io/no-provisioner"
 # The keys of this controller: a claim has its own key, a class one in a namespace that no claim can have. A single
 # reconciliation of a class handles all its volumes that have appeared since.
 CLASSES = "//classes"
@@ -102,7 +100,7 @@ class ClaimBinder(Controller):
         claim = self.claims.get(key)
         if claim is None:
             return None
-        if BIND_COMPLETED in annotations_of(claim):
+        if ANNOTATION_BIND_COMPLETED in annotations_of(claim):
             await self._keep_bound(claim)
             return None
         if claim["spec"].get("volumeName"):
@@ -204,10 +202,10 @@ class ClaimBinder(Controller):
     async def _bind(self, claim: Object, volume: Object) -> None:
         """Bind the volume first and the claim second; if either step is lost, the next round continues from there."""
         volume = await self._bind_volume(claim, volume)
-        annotations = {BIND_COMPLETED: "yes"}
+        annotations = {ANNOTATION_BIND_COMPLETED: "yes"}
         if not claim["spec"].get("volumeName"):
-            annotations[BOUND_BY_CONTROLLER] = "yes"
-        if BIND_COMPLETED not in annotations_of(claim) or not claim["spec"].get("volumeName"):
+            annotations[ANNOTATION_BOUND_BY_CONTROLLER] = "yes"
+        if ANNOTATION_BIND_COMPLETED not in annotations_of(claim) or not claim["spec"].get("volumeName"):
             meta = {"annotations": annotations, "resourceVersion": claim["metadata"]["resourceVersion"]}
             patch = {"metadata": meta, "spec": {"volumeName": name_of(volume)}}
             claim = await self.writes.patch(PERSISTENT_VOLUME_CLAIM, claim, patch)
@@ -235,7 +233,7 @@ class ClaimBinder(Controller):
                 "uid": uid_of(claim),
                 "resourceVersion": claim["metadata"]["resourceVersion"],
             }
-            annotations = {} if ref else {BOUND_BY_CONTROLLER: "yes"}
+            annotations = {} if ref else {ANNOTATION_BOUND_BY_CONTROLLER: "yes"}
             meta = {"annotations": annotations, "resourceVersion": volume["metadata"]["resourceVersion"]}
             volume = await self.writes.patch(PERSISTENT_VOLUME, volume, {"metadata": meta, "spec": {"claimRef": full}})
         return volume

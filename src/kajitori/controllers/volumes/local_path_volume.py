@@ -6,10 +6,9 @@ from kajitori.api.meta import Object, ObjectKey, labels_of, name_of, namespace_o
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import OF_FIRST_MACHINE, SIMULATED
 from kajitori.api.values import quantity
+from kajitori.api.well_known import FINALIZER_PV_PROTECTION, LABEL_HOSTNAME
 from kajitori.controllers.volumes.matching import modes_of, requested
-from kajitori.controllers.volumes.protection import VOLUME_FINALIZER
 
-HOSTNAME_LABEL = "kubernetes.io/hostname"
 SIZED_MIN = "16Mi"
 """The smallest file system that is useful beside its journal."""
 
@@ -39,7 +38,7 @@ def make_volume(
         "metadata": {
             "name": name,
             "annotations": annotations,
-            "finalizers": [VOLUME_FINALIZER, local_path.CLEANUP_FINALIZER],
+            "finalizers": [FINALIZER_PV_PROTECTION, local_path.CLEANUP_FINALIZER],
         },
         "spec": {
             "capacity": {"storage": size},
@@ -70,7 +69,7 @@ def snapshot_volume(name: str, source: Object, node: Object, snapshot: ObjectKey
         "metadata": {
             "name": name,
             "annotations": _annotations(node, source) | {local_path.SNAPSHOT_ANNOTATION: consistency},
-            "finalizers": [VOLUME_FINALIZER, local_path.CLEANUP_FINALIZER],
+            "finalizers": [FINALIZER_PV_PROTECTION, local_path.CLEANUP_FINALIZER],
         },
         "spec": {
             "capacity": source["spec"]["capacity"],
@@ -101,5 +100,5 @@ def _nodes(claim: Object, node: Object, nodes: Iterable[Object]) -> Object:
     if is_shared and SIMULATED in labels_of(node):
         return {"key": SIMULATED, "operator": "Exists"}
     peers = [each for each in nodes if share_machine(name_of(each), name_of(node))] if is_shared else []
-    hostnames = {labels_of(each).get(HOSTNAME_LABEL, name_of(each)) for each in (node, *peers)}
-    return {"key": HOSTNAME_LABEL, "operator": "In", "values": sorted(hostnames)}
+    hostnames = {labels_of(each).get(LABEL_HOSTNAME, name_of(each)) for each in (node, *peers)}
+    return {"key": LABEL_HOSTNAME, "operator": "In", "values": sorted(hostnames)}

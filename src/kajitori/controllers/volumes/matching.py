@@ -1,23 +1,22 @@
 """Decides which PersistentVolume suits a claim. Pure; follows upstream's `findMatchingVolume`."""
 
 from kajitori.api.meta import Object, annotations_of, is_deleting, labels_of, name_of, namespace_of, uid_of
-from kajitori.api.objects.local_path import SELECTED_NODE_ANNOTATION
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values import quantity
-
-BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
-BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
-CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
+from kajitori.api.well_known import (
+    ANNOTATION_SELECTED_NODE,
+    ANNOTATION_STORAGE_CLASS,
+)
 
 
 def class_of(obj: Object) -> str:
     """The storage class of a claim or a volume; empty for none."""
-    return annotations_of(obj).get(CLASS_ANNOTATION) or obj["spec"].get("storageClassName") or ""
+    return annotations_of(obj).get(ANNOTATION_STORAGE_CLASS) or obj["spec"].get("storageClassName") or ""
 
 
 def names_no_class(claim: Object) -> bool:
     """Whether the claim leaves its class open. An empty class is a choice too, for volumes without a class."""
-    return CLASS_ANNOTATION not in annotations_of(claim) and claim["spec"].get("storageClassName") is None
+    return ANNOTATION_STORAGE_CLASS not in annotations_of(claim) and claim["spec"].get("storageClassName") is None
 
 
 def waits_for_consumer(storage_class: Object | None) -> bool:
@@ -25,7 +24,7 @@ def waits_for_consumer(storage_class: Object | None) -> bool:
 
 
 def selected_node(claim: Object) -> str:
-    return annotations_of(claim).get(SELECTED_NODE_ANNOTATION, "")
+    return annotations_of(claim).get(ANNOTATION_SELECTED_NODE, "")
 
 
 def requested(claim: Object) -> str:

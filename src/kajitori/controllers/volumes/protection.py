@@ -11,13 +11,11 @@ from kajitori.api.objects import pod_claims
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION, FINALIZER_VAC_PROTECTION
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own
 from kajitori.upstream.features import enabled
 
-CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
-VOLUME_FINALIZER = "kubernetes.io/pv-protection"
-ATTRIBUTES_FINALIZER = "kubernetes.io/vac-protection"
 BY_CLAIM, BY_ATTRIBUTES = "claims of pod", "classes of attributes"
 _USED = {
     "type": "Unused",
@@ -69,7 +67,7 @@ class Protection(Controller):
 class ClaimProtection(Protection):
     name = "pvc-protection-controller"
     resource = PERSISTENT_VOLUME_CLAIM
-    finalizer = CLAIM_FINALIZER
+    finalizer = FINALIZER_PVC_PROTECTION
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -107,7 +105,7 @@ class ClaimProtection(Protection):
 class VolumeProtection(Protection):
     name = "pv-protection-controller"
     resource = PERSISTENT_VOLUME
-    finalizer = VOLUME_FINALIZER
+    finalizer = FINALIZER_PV_PROTECTION
 
     def sources(self) -> Iterable[Source]:
         return (own(PERSISTENT_VOLUME),)
@@ -131,7 +129,7 @@ def _attributes_keys(holder: Object) -> list[ObjectKey]:
 class AttributesProtection(Protection):
     name = "volumeattributesclass-protection-controller"
     resource = VOLUME_ATTRIBUTES_CLASS
-    finalizer = ATTRIBUTES_FINALIZER
+    finalizer = FINALIZER_VAC_PROTECTION
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)

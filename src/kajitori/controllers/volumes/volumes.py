@@ -8,9 +8,10 @@ from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, na
 from kajitori.api.objects.local_path import PROVISIONED_BY_ANNOTATION
 from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import ANNOTATION_BOUND_BY_CONTROLLER
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
-from kajitori.controllers.volumes.matching import BOUND_BY_CONTROLLER, mode_of
+from kajitori.controllers.volumes.matching import mode_of
 from kajitori.controllers.volumes.reclaim import (
     RECYCLED,
     RECYCLER_NAMESPACE,
@@ -80,7 +81,7 @@ class VolumeController(Controller):
 
     async def _give_back(self, volume: Object) -> float | None:
         """The claim chose another volume: undo a binding that this controller made, but keep a user's reservation."""
-        if annotations_of(volume).get(BOUND_BY_CONTROLLER) and not annotations_of(volume).get(
+        if annotations_of(volume).get(ANNOTATION_BOUND_BY_CONTROLLER) and not annotations_of(volume).get(
             PROVISIONED_BY_ANNOTATION
         ):
             await self._unbind(volume)
@@ -147,7 +148,7 @@ class VolumeController(Controller):
             await self._set_phase(volume, "Failed", message)
 
     async def _unbind(self, volume: Object) -> None:
-        patch = {"metadata": {"annotations": {BOUND_BY_CONTROLLER: None}}, "spec": {"claimRef": None}}
+        patch = {"metadata": {"annotations": {ANNOTATION_BOUND_BY_CONTROLLER: None}}, "spec": {"claimRef": None}}
         await self._set_phase(await self.writes.patch(PERSISTENT_VOLUME, volume, patch), "Available")
 
     async def _set_phase(self, volume: Object, phase: str, message: str = "") -> Object:

@@ -17,7 +17,8 @@ from typing import IO, NamedTuple
 from urllib.parse import urlencode
 
 from kajitori.api.meta import Object, annotations_of, condition_is, labels_of, name_of
-from kajitori.api.objects.machines import CONTROL_PLANE_LABEL, MACHINE_IP
+from kajitori.api.objects.machines import MACHINE_IP
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.credentials import tls_context
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import Clock
@@ -50,7 +51,7 @@ def peers(nodes: Iterable[Object], own_name: str, image: str) -> list[Peer]:
         listed = (node.get("status") or {}).get("images") or ()
         return (
             not any(image in (each.get("names") or ()) for each in listed),
-            CONTROL_PLANE_LABEL not in labels_of(node),
+            LABEL_ROLE_CONTROL_PLANE not in labels_of(node),
             name_of(node),
         )
 
@@ -94,7 +95,7 @@ class PeerImages:
         able = [
             node
             for node in self._nodes()
-            if name_of(node) not in self._avoided and (from_any or CONTROL_PLANE_LABEL in labels_of(node))
+            if name_of(node) not in self._avoided and (from_any or LABEL_ROLE_CONTROL_PLANE in labels_of(node))
         ]
         import http.client
 

@@ -8,6 +8,7 @@ from kajitori.api.objects.node_fit import declared_features
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.api.validation.resources import is_extended
 from kajitori.api.values.quantity import compare, from_value, milli, sub, value
+from kajitori.api.well_known import LABEL_ARCH, LABEL_BETA_ARCH, LABEL_BETA_OS, LABEL_HOSTNAME, LABEL_OS
 from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.cgroups.limits import HUGE_PAGES, huge_page_resource
 from kajitori.kubelet.config import KubeletConfig
@@ -86,11 +87,11 @@ def _mark(mark: str, whole: str) -> str:
 
 def node_labels(machine: Machine, config: KubeletConfig) -> dict[str, str]:
     labels = {
-        "kubernetes.io/hostname": config.node_name,
-        "kubernetes.io/os": "linux",
-        "kubernetes.io/arch": machine.architecture,
-        "beta.kubernetes.io/os": "linux",
-        "beta.kubernetes.io/arch": machine.architecture,
+        LABEL_HOSTNAME: config.node_name,
+        LABEL_OS: "linux",
+        LABEL_ARCH: machine.architecture,
+        LABEL_BETA_OS: "linux",
+        LABEL_BETA_ARCH: machine.architecture,
     }
     return labels | config.labels
 

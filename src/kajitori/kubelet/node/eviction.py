@@ -13,6 +13,7 @@ from enum import StrEnum
 from kajitori.api.meta import Object, uid_of
 from kajitori.api.objects.pods import BEST_EFFORT, is_critical, pod_requests, qos_class
 from kajitori.api.values.quantity import from_value, value
+from kajitori.api.well_known import TAINT_MEMORY_PRESSURE
 
 
 class Signal(StrEnum):
@@ -160,7 +161,7 @@ def rejection_under(pressure: Pressure, pod: Object) -> tuple[str, str] | None:
 def _bears_memory_pressure(pod: Object) -> bool:
     for toleration in pod["spec"].get("tolerations") or ():
         key, effect = toleration.get("key") or "", toleration.get("effect") or ""
-        if key in ("", "node.kubernetes.io/memory-pressure") and effect in ("", "NoSchedule"):
+        if key in ("", TAINT_MEMORY_PRESSURE) and effect in ("", "NoSchedule"):
             return True
     return False
 

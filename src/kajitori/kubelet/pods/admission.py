@@ -10,6 +10,7 @@ from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerat
 from kajitori.api.objects.pods import SAFE_SYSCTLS, amount, containers_of, host_ports, host_ports_clash, pod_requests
 from kajitori.api.objects.resource_claims import claimed_resources
 from kajitori.api.validation.resources import is_extended
+from kajitori.api.well_known import LABEL_OS
 from kajitori.kit.user_namespace import ALL_IDS
 from kajitori.kubelet.pods.security import has_strict_groups
 
@@ -58,7 +59,7 @@ def _forbidden_sysctl(pod: Object, allowed: Iterable[str]) -> tuple[str, str] | 
 
 
 def _wrong_system(pod: Object, node: Object | None) -> tuple[str, str] | None:
-    if labels_of(pod).get("kubernetes.io/os", "linux") != "linux":
+    if labels_of(pod).get(LABEL_OS, "linux") != "linux":
         return (
             "PodOSSelectorNodeLabelDoesNotMatch",
             "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label",

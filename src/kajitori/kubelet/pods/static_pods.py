@@ -16,7 +16,7 @@ from pathlib import Path
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.objects.pods import MIRROR
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.pods.manifest_url import ManifestUrl
@@ -90,7 +90,7 @@ class StaticPods:
             self._mirrors.pop(key, None)
         else:
             self._mirrors[key] = mirror
-            if worker := self._workers.get(annotations_of(mirror)[MIRROR]):
+            if worker := self._workers.get(annotations_of(mirror)[ANNOTATION_MIRROR_POD]):
                 worker.mirrored(mirror)
         self.changed()
 
@@ -137,7 +137,7 @@ class StaticPods:
         wanted = {(namespace_of(pod), name_of(pod)): pod for pod in said}
         for key, mirror in list(self._mirrors.items()):
             pod = wanted.get(key)
-            if pod is None or is_deleting(mirror) or annotations_of(mirror)[MIRROR] != uid_of(pod):
+            if pod is None or is_deleting(mirror) or annotations_of(mirror)[ANNOTATION_MIRROR_POD] != uid_of(pod):
                 try:
                     await self._client.delete(POD, key[1], key[0], grace_period_s=0, uid=uid_of(mirror))
                 except NotFound:
@@ -154,6 +154,6 @@ class StaticPods:
 def mirror_of(pod: Object, node: Object) -> Object:
     owner = {"apiVersion": "v1", "kind": "Node", "name": name_of(node), "uid": uid_of(node), "controller": True}
     metadata = {key: value for key, value in pod["metadata"].items() if key != "uid"}
-    metadata["annotations"] = {**metadata["annotations"], MIRROR: uid_of(pod)}
+    metadata["annotations"] = {**metadata["annotations"], ANNOTATION_MIRROR_POD: uid_of(pod)}
     metadata["ownerReferences"] = [owner]
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod["spec"]}

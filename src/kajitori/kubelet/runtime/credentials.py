@@ -16,9 +16,10 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.well_known import SECRET_DOCKER_CONFIG_JSON, SECRET_DOCKERCFG
 
 DOCKER_HUB = "index.docker.io"
-_KINDS = {"kubernetes.io/dockerconfigjson": ".dockerconfigjson", "kubernetes.io/dockercfg": ".dockercfg"}
+_KINDS = {SECRET_DOCKER_CONFIG_JSON: ".dockerconfigjson", SECRET_DOCKERCFG: ".dockercfg"}
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,6 +4,7 @@ from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, namespace_of, uid_of
 from kajitori.api.objects.node_fit import matches_terms
 from kajitori.api.objects.pod_claims import claim_name
+from kajitori.api.well_known import FINALIZER_PVC_PROTECTION
 from kajitori.kit.numbers import unsigned
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.volumes.payload import MissingPart
@@ -22,8 +23,6 @@ COMMON = frozenset(
     )
 )
 """Fields of a PersistentVolume that do not name its storage."""
-PROTECTION = "kubernetes.io/pvc-protection"
-"""The finalizer that keeps a claim for as long as pods use it."""
 GROUP_ANNOTATION = "pv.beta.kubernetes.io/gid"
 
 
@@ -36,7 +35,7 @@ async def persistent_volume(pod: Object, volume: Object, source: ObjectSource) -
     if "ephemeral" in volume and (controller_of(claim) or {}).get("uid") != uid_of(pod):
         of_pod = f"{namespace}/{pod['metadata']['name']}"
         raise MissingPart(f"PVC {namespace}/{name} was not created for pod {of_pod} (pod is not owner)")
-    if is_deleting(claim) and PROTECTION not in (claim["metadata"].get("finalizers") or ()):
+    if is_deleting(claim) and FINALIZER_PVC_PROTECTION not in (claim["metadata"].get("finalizers") or ()):
         raise MissingPart(f"error processing PVC {namespace}/{name}: PVC is being deleted")
     bound_to = claim["spec"].get("volumeName")
     if not bound_to or (claim.get("status") or {}).get("phase") != "Bound":

@@ -7,6 +7,7 @@ from functools import partial
 
 from kajitori.api.meta import Object, name_of
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import LABEL_NAMESPACE_NAME
 from kajitori.controllers.nodes.health import is_evicting
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Timer, VirtualClock
@@ -64,7 +65,7 @@ class FastBackend:
             self._priorities |= dict.fromkeys([name_of(obj), *([""] if obj.get("globalDefault") else [])], fields)
         elif resource := resource_of(obj):
             if obj["kind"] == "Namespace":
-                labels = (obj["metadata"].get("labels") or {}) | {"kubernetes.io/metadata.name": name_of(obj)}
+                labels = (obj["metadata"].get("labels") or {}) | {LABEL_NAMESPACE_NAME: name_of(obj)}
                 obj["metadata"]["labels"] = labels
             self.core.put_object(resource, obj)
         return uid

@@ -5,14 +5,15 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 
 from kajitori.api.meta import Object, name_of
+from kajitori.api.well_known import TAINT_UNREACHABLE
 from kajitori.controllers.nodes.eviction import pod_toleration_s
-from kajitori.controllers.nodes.health import UNREACHABLE, is_evicting, taints_for
+from kajitori.controllers.nodes.health import is_evicting, taints_for
 from kajitori.controllers.nodes.zones import EvictionQueue, Zones, zone_of
 from kajitori.controllers.settings import EvictionRates
 from kajitori.kit.clock import Clock, Timer
 from kajitori.sim import node as simulated
 
-_DEFAULT_TOLERATION = {"key": UNREACHABLE, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
+_DEFAULT_TOLERATION = {"key": TAINT_UNREACHABLE, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
 """The toleration that admission adds to every pod."""
 
 
@@ -27,7 +28,7 @@ def eviction_delay_s(pod: Object, node: Object) -> float | None:
 def toleration_s(pod: Object, node: Object) -> float | None:
     """The same for the taints that the node has whether or not it fails."""
     taints = [each for each in node["spec"].get("taints") or () if each["effect"] == "NoExecute"]
-    return pod_toleration_s(pod, [each for each in taints if each["key"] != UNREACHABLE]) if taints else None
+    return pod_toleration_s(pod, [each for each in taints if each["key"] != TAINT_UNREACHABLE]) if taints else None
 
 
 class Outages:

@@ -9,12 +9,13 @@ import numpy as np
 
 from kajitori.api.formats import subdomain_errors
 from kajitori.api.objects.gpus import GPU_MODEL, GPUS_MAX, WHOLE
+from kajitori.api.well_known import LABEL_ZONE
 from kajitori.configuration.section import Section
 from kajitori.lab.inputs import values
 from kajitori.lab.inputs.arrivals import generator, on_tick
 from kajitori.lab.inputs.traces.options import FIELDS
 from kajitori.lab.inputs.traces.reader import read_nodes
-from kajitori.sim.groups import CAPACITY, GROUP, NODES_MAX, ZONE, NodeShape, gpu_capacity
+from kajitori.sim.groups import CAPACITY, GROUP, NODES_MAX, NodeShape, gpu_capacity
 
 
 def read_node_file(entry: Section, path: Path) -> tuple[list[NodeShape], list[str]]:
@@ -38,7 +39,7 @@ def read_node_file(entry: Section, path: Path) -> tuple[list[NodeShape], list[st
         capacity = CAPACITY | {"pods": str(pods)} | gpu_capacity(int(cells.get("gpus", 0)))
         capacity |= {name: f"{cells[name]}{unit}" for name, unit in (("cpu", "m"), ("memory", "")) if name in cells}
         labels: dict[str, str] = {}
-        for field, label in (("gpuModel", GPU_MODEL), ("zone", ZONE)):
+        for field, label in (("gpuModel", GPU_MODEL), ("zone", LABEL_ZONE)):
             if "|" in cells.get(field, ""):
                 raise table.error(row, names[field], "a node has only one value here")
             labels |= {label: cells[field]} if cells.get(field) else {}
@@ -73,10 +74,10 @@ def _failure(event: Section, nodes: Sequence[NodeShape]) -> Failure:
         candidates = [node.name for node in nodes if target.items() <= node.labels.items()]
     else:
         candidates = [
-            n.name for n in nodes if target in (n.name, n.labels.get(GROUP, n.name), n.labels.get(ZONE, n.name))
+            n.name for n in nodes if target in (n.name, n.labels.get(GROUP, n.name), n.labels.get(LABEL_ZONE, n.name))
         ]
     if not candidates:
-        known = sorted({node.labels[key] for node in nodes for key in (GROUP, ZONE) if key in node.labels})
+        known = sorted({node.labels[key] for node in nodes for key in (GROUP, LABEL_ZONE) if key in node.labels})
         raise event.error(
             "fail", f"{target!r} matches no node: name one, such as {', '.join([nodes[0].name, *known[:8]])}"
         )

@@ -14,6 +14,7 @@ from kajitori.api.meta import Object, condition_is, controller_of, is_deleting, 
 from kajitori.api.objects.gpus import GPU, WHOLE
 from kajitori.api.objects.pods import is_terminal, node_name, pod_requests
 from kajitori.api.values.quantity import value
+from kajitori.api.well_known import ANNOTATION_BIND_COMPLETED, ANNOTATION_BOUND_BY_CONTROLLER
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.terminal import printable
 from kajitori.lab.demand import TENANT, request_of
@@ -29,7 +30,7 @@ KINDS = (
     *(core.SERVICE, core.POD),
 )
 """In the order of their creation."""
-_ANNOTATIONS = (TENANT, "pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
+_ANNOTATIONS = (TENANT, ANNOTATION_BIND_COMPLETED, ANNOTATION_BOUND_BY_CONTROLLER)
 _POD_FIELDS = (
     *SPEC_FIELDS,
     *("nodeName", "priority", "preemptionPolicy", "resources", "hostNetwork", "schedulingGates", "resourceClaims"),

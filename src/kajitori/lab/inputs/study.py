@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from kajitori.api.objects.gpus import GPU_MODEL
+from kajitori.api.well_known import LABEL_ZONE
 from kajitori.configuration.section import Section
 from kajitori.lab.demand import tenant_of
 from kajitori.lab.inputs import values
@@ -14,7 +15,7 @@ from kajitori.lab.inputs.code import Code
 from kajitori.lab.inputs.manifests import ManifestSource, template_of
 from kajitori.lab.inputs.policies import Policy
 from kajitori.lab.jobs import Speed, SpeedTable, WorkModel
-from kajitori.sim.groups import ZONE, NodeShape, read_groups
+from kajitori.sim.groups import NodeShape, read_groups
 
 STUDY_FIELDS = ("jobProgress", "window", "metrics")
 LAST_ARRIVAL = "lastArrival"
@@ -98,7 +99,7 @@ def _speed(progress: Section, code: Code, nodes: Sequence[NodeShape]) -> Speed:
     for name in models.fields:
         if name not in known:
             raise models.error(name, f"no node has this GPU model; they have: {', '.join(sorted(known)) or 'none'}")
-    if section.has("acrossZones") and not any(ZONE in node.labels for node in nodes):
+    if section.has("acrossZones") and not any(LABEL_ZONE in node.labels for node in nodes):
         raise section.error("acrossZones", "no node has a zone: give the node groups `zones`, or remove this field")
     across_nodes = values.field(section, "acrossNodes", _factor, 1.0)
     by_model = {name: _factor(models, name, given) for name, given in models.fields.items()}

@@ -12,6 +12,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, annotations_of, is_deleting, labels_of, name_of, uid_of
 from kajitori.api.objects.ingresses import CONTROLLER
 from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.well_known import ANNOTATION_DEFAULT_INGRESS_CLASS
 from kajitori.api.yaml_documents import editable_yaml, load_yaml
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
@@ -32,7 +33,7 @@ _INGRESS_CLASS = {
     "metadata": {
         "name": "kajitori",
         "labels": {LABEL: ""},
-        "annotations": {"ingressclass.kubernetes.io/is-default-class": "true"},
+        "annotations": {ANNOTATION_DEFAULT_INGRESS_CLASS: "true"},
     },
     "spec": {"controller": CONTROLLER},
 }

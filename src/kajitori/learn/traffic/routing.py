@@ -11,6 +11,7 @@ from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.ingresses import class_names
 from kajitori.api.objects.pods import is_terminal
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.client.interface import Client
 from kajitori.kit.addresses import with_port
 from kajitori.learn.traffic import application
@@ -31,7 +32,6 @@ from kajitori.why.reader import Reader
 from kajitori.why.urls import service_at
 from kajitori.why.view import Unreadable, View
 
-_SERVICE_NAME = "kubernetes.io/service-name"
 _CLIENT_IPS = {False: "192.0.2.254", True: "2001:db8::fe"}
 """The address of the terminal, for a server without and with IPv6. Both are from the ranges for documentation."""
 Endpoint = tuple[str, int]
@@ -142,7 +142,7 @@ class _Router:
             return service, [(upstream.external, upstream.fixed_port)]
         upstream = replace(upstream, fixed_port=upstream.number) if is_headless else upstream
         slices = await view.all(discovery.ENDPOINT_SLICE, upstream.key.namespace)
-        own = [each for each in slices if labels_of(each).get(_SERVICE_NAME) == upstream.key.name]
+        own = [each for each in slices if labels_of(each).get(LABEL_SERVICE_NAME) == upstream.key.name]
         is_ipv6 = (service["spec"].get("ipFamilies") or [""])[0] == "IPv6"
         if ready := sorted({each for each in ready_addresses(upstream, own) if (":" in each[0]) == is_ipv6}):
             return service if upstream.key == key else services[upstream.key], ready

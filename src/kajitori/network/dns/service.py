@@ -6,6 +6,7 @@ import logging
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
+from kajitori.api.well_known import LABEL_SERVICE_NAME, LABEL_SLICE_MANAGED_BY
 from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, Disconnected, PatchType, WatchEventType
 from kajitori.kit.backoff import Backoff
@@ -37,8 +38,8 @@ def dns_slice(node: Object, node_ip: str, port: int = 53) -> Object:
             "namespace": NAMESPACE,
             "labels": {
                 "k8s-app": "kube-dns",
-                "kubernetes.io/service-name": NAME,
-                "endpointslice.kubernetes.io/managed-by": MANAGED_BY,
+                LABEL_SERVICE_NAME: NAME,
+                LABEL_SLICE_MANAGED_BY: MANAGED_BY,
             },
             "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": node_name, "uid": uid_of(node)}],
         },

@@ -18,6 +18,7 @@ import dns.rdatatype
 import dns.rrset
 
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType, addresses, if_asked, services
 from kajitori.network.dns.reverse import ReverseZones, address_of, is_reverse
 from kajitori.network.dns.targets import Target, ip_of_dashed, targets_of
@@ -204,7 +205,7 @@ class Zone:
         for service in self._directory.services_at(ip):
             yield self._name_of(key_of(service))
         for piece in self._directory.slices_with(ip):
-            key = ObjectKey(piece["metadata"]["namespace"], piece["metadata"]["labels"]["kubernetes.io/service-name"])
+            key = ObjectKey(piece["metadata"]["namespace"], piece["metadata"]["labels"][LABEL_SERVICE_NAME])
             service_found = self._directory.service(key)
             if service_found and service_found["spec"].get("clusterIP") == "None":
                 yield from (f"{t.host}.{self._name_of(key)}" for t in targets_of(piece) if t.ip == ip)

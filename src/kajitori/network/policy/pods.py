@@ -3,7 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from kajitori.api.meta import Object, annotations_of, labels_of, uid_of
-from kajitori.api.objects.pods import MIRROR, is_terminal
+from kajitori.api.objects.pods import is_terminal
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.policy.selections import Pod
 
@@ -12,7 +13,7 @@ _METADATA = ("name", "namespace", "uid", "resourceVersion", "labels")
 
 def identity_of(pod: Object) -> str:
     """The uid by which the pod's node knows it. For the mirror of a static pod that is not the mirror's own."""
-    return annotations_of(pod).get(MIRROR) or uid_of(pod)
+    return annotations_of(pod).get(ANNOTATION_MIRROR_POD) or uid_of(pod)
 
 
 def only_metadata(document: Object) -> Object:
@@ -25,8 +26,8 @@ def trim(document: Object) -> Object:
     spec, status = document["spec"], document.get("status") or {}
     named = [port for port in _ports(document) if port.get("name")]
     kept = only_metadata(document)
-    if mirrored := annotations_of(document).get(MIRROR):
-        kept["metadata"]["annotations"] = {MIRROR: mirrored}
+    if mirrored := annotations_of(document).get(ANNOTATION_MIRROR_POD):
+        kept["metadata"]["annotations"] = {ANNOTATION_MIRROR_POD: mirrored}
     return {
         **kept,
         "spec": {

@@ -9,10 +9,9 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from kajitori.api.meta import Object, labels_of
+from kajitori.api.well_known import LABEL_HEADLESS
 from kajitori.network.addresses import is_port
 from kajitori.network.family import IPV4, IPFamily
-
-HEADLESS_LABEL = "service.kubernetes.io/headless"
 
 
 class Endpoint(NamedTuple):
@@ -114,7 +113,7 @@ def _one_each(candidates: Iterable[_Candidate]) -> Iterable[_Candidate]:
 
 def _candidates(slices: Iterable[Object], port_name: str, protocol: str, family: IPFamily) -> Iterator[_Candidate]:
     for piece in slices:
-        if piece.get("addressType", "IPv4") != family.name or HEADLESS_LABEL in labels_of(piece):
+        if piece.get("addressType", "IPv4") != family.name or LABEL_HEADLESS in labels_of(piece):
             continue
         for port in piece.get("ports") or ():
             if (port.get("name") or "") != port_name or (port.get("protocol") or "TCP") != protocol:

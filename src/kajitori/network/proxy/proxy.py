@@ -9,6 +9,7 @@ from ipaddress import ip_network
 from kajitori.api.kinds.core import NODE
 from kajitori.api.kinds.networking import SERVICE_CIDR
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
+from kajitori.api.well_known import LABEL_ZONE
 from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client
@@ -36,7 +37,6 @@ from kajitori.network.sync.service_slices import service_of
 
 logger = logging.getLogger(__name__)
 
-ZONE = "topology.kubernetes.io/zone"
 _RETRY = Backoff(initial_s=0.2, max_s=30.0)
 _RANGES = ObjectKey("", "")
 """Owns the ranges of Service addresses, as each Service owns its rules."""
@@ -134,7 +134,7 @@ class Proxy:
     def _note_node(self, kind: str, node: Object, old: Object | None) -> None:
         """This node's zone decides which endpoints are near, and its machine which are behind it."""
         seen = self._compiled.config.node
-        zone = labels_of(node).get(ZONE, "") if key_of(node) == self._node else seen.zone
+        zone = labels_of(node).get(LABEL_ZONE, "") if key_of(node) == self._node else seen.zone
         behind = self._behind(seen.behind, node, is_gone=kind == "DELETED")
         if (zone, behind) != (seen.zone, seen.behind):
             self._compiled.see_from(replace(seen, zone=zone, behind=behind))

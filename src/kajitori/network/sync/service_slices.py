@@ -5,15 +5,15 @@ from collections.abc import Iterable
 
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, labels_of, namespace_of
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.client.cache import Cache, Informer
 
-SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 _INDEX = "network-service"
 
 
 def service_of(piece: Object) -> ObjectKey | None:
     """The Service that an EndpointSlice belongs to."""
-    name = labels_of(piece).get(SERVICE_NAME_LABEL)
+    name = labels_of(piece).get(LABEL_SERVICE_NAME)
     return ObjectKey(namespace_of(piece), name) if name else None
 
 

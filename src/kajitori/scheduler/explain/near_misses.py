@@ -8,6 +8,7 @@ from kajitori.api.meta import Object
 from kajitori.api.objects.pods import host_ports_clash
 from kajitori.api.selectors import node_selector_requirement
 from kajitori.api.values import quantity
+from kajitori.api.well_known import TAINT_UNSCHEDULABLE
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.feasibility.filtering import nominated_before, placed
 from kajitori.scheduler.feasibility.resource_fit import ResourceFilter
@@ -21,7 +22,6 @@ from kajitori.scheduler.plugins.taints import TaintToleration
 
 NEAR_MISSES_MAX = 3
 _OBSTACLES_MAX = 10
-_CORDON = "node.kubernetes.io/unschedulable"
 _FIXES = {
     "PodTopologySpread": "raise maxSkew, use whenUnsatisfiable: ScheduleAnyway, or add a node to another domain",
     "InterPodAffinity": "make the pod affinity or anti-affinity rule preferred instead of required, or add a node",
@@ -125,7 +125,7 @@ def _amount(resource: str, amount: int) -> str:
 
 def _taints(pod: PodView, row: int, nodes: NodeTable) -> Iterator[Obstacle]:
     for key, value, effect in nodes.taint_classes[nodes.taint_class[row]]:
-        is_cordon = key == _CORDON and nodes.unschedulable[row]
+        is_cordon = key == TAINT_UNSCHEDULABLE and nodes.unschedulable[row]
         if effect != "PreferNoSchedule" and not is_cordon and not pod.tolerates(key, value, effect):
             taint = f"{key}={value}:{effect}" if value else f"{key}:{effect}"
             if key.startswith("node.kubernetes.io/"):

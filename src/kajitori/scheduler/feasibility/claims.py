@@ -5,14 +5,15 @@ from collections.abc import Iterator
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, labels_of, name_of, uid_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values.quantity import value
+from kajitori.api.well_known import (
+    ANNOTATION_BIND_COMPLETED,
+    ANNOTATION_SELECTED_NODE,
+    ANNOTATION_STORAGE_CLASS,
+    NO_PROVISIONER,
+)
 from kajitori.scheduler.framework import Cluster, Unschedulable
 from kajitori.scheduler.model.pod_view import PodView
 
-SELECTED_NODE = "volume.kubernetes.io/selected-node"
-BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
-CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
-"""Annotation from the time before `storageClassName`; it still takes precedence over that field."""
-NO_PROVISIONER = "kubernetes.io/no-provisioner"
 WAIT_FOR_CONSUMER = "WaitForFirstConsumer"
 
 
@@ -45,11 +46,11 @@ def volume_name(claim: Object) -> str:
 
 def is_bound(claim: Object) -> bool:
     """Whether the binding is complete. A claim that only names a volume is not bound: another claim may have it."""
-    return bool(volume_name(claim)) and BIND_COMPLETED in annotations_of(claim)
+    return bool(volume_name(claim)) and ANNOTATION_BIND_COMPLETED in annotations_of(claim)
 
 
 def class_of(claim_or_volume: Object) -> str:
-    annotated: str = annotations_of(claim_or_volume).get(CLASS_ANNOTATION, "")
+    annotated: str = annotations_of(claim_or_volume).get(ANNOTATION_STORAGE_CLASS, "")
     return annotated or claim_or_volume["spec"].get("storageClassName") or ""
 
 
@@ -90,7 +91,7 @@ def selected_node(claim: Object, cluster: Cluster) -> str:
     """The node where a volume is to be made for the claim."""
     if not provisioner_of(claim, cluster):
         return ""
-    return cluster.selected_nodes.get(key_of(claim)) or annotations_of(claim).get(SELECTED_NODE, "")
+    return cluster.selected_nodes.get(key_of(claim)) or annotations_of(claim).get(ANNOTATION_SELECTED_NODE, "")
 
 
 def size_asked(claim: Object) -> int:

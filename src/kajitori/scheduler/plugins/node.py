@@ -7,6 +7,7 @@ import numpy as np
 
 from kajitori.api.meta import Object
 from kajitori.api.selectors import LabelSelector, Requirement, node_selector_requirement
+from kajitori.api.well_known import TAINT_UNSCHEDULABLE
 from kajitori.scheduler.framework import (
     Change,
     Cluster,
@@ -22,7 +23,7 @@ from kajitori.scheduler.framework import (
 from kajitori.scheduler.model.node_table import ABSENT, Mask, NodeTable
 from kajitori.scheduler.model.pod_view import PodView
 
-_UNSCHEDULABLE_TAINT = ("node.kubernetes.io/unschedulable", "", "NoSchedule")
+_UNSCHEDULABLE_TAINT = (TAINT_UNSCHEDULABLE, "", "NoSchedule")
 
 
 class NodeUnschedulable(Filter):

@@ -7,6 +7,7 @@ from math import log
 import numpy as np
 
 from kajitori.api.meta import Object, labels_of
+from kajitori.api.well_known import LABEL_HOSTNAME, LABEL_ZONE
 from kajitori.scheduler.framework import SCORE_MAX, Change, Cluster, Event, Filter, Score, Scores, first_reasons
 from kajitori.scheduler.model.match_counts import per_domain
 from kajitori.scheduler.model.node_table import ABSENT, Column, Mask, NodeTable
@@ -14,10 +15,9 @@ from kajitori.scheduler.model.pod_view import PodView, SpreadConstraint
 from kajitori.scheduler.plugins.node import required_rows
 from kajitori.scheduler.plugins.taints import TaintToleration
 
-HOSTNAME = "kubernetes.io/hostname"
 SYSTEM_DEFAULTS: list[Object] = [
     {"topologyKey": key, "maxSkew": skew, "whenUnsatisfiable": "ScheduleAnyway"}
-    for key, skew in ((HOSTNAME, 3), ("topology.kubernetes.io/zone", 5))
+    for key, skew in ((LABEL_HOSTNAME, 3), (LABEL_ZONE, 5))
 ]
 """The constraints by which upstream spreads the pods of a Service or a ReplicaSet that have none themselves."""
 
@@ -169,7 +169,7 @@ def _weighted_counts(
     """For each node the matching pods in its domain, weighted by the number of domains: a higher number is worse."""
     key, nodes = constraint.term.topology_key, cluster.nodes
     having = _having((key,), nodes)
-    if key == HOSTNAME:
+    if key == LABEL_HOSTNAME:
         in_domain, domains = cluster.counts.matching(constraint.term), int(np.count_nonzero(qualified))
     else:
         in_domain = _per_domain(constraint, _counted(pod, constraint, keys, cluster), cluster)

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
+from kajitori.api.well_known import LABEL_BETA_REGION, LABEL_BETA_ZONE, LABEL_REGION, LABEL_ZONE
 from kajitori.scheduler.feasibility import claims
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Unschedulable, first_reasons
 from kajitori.scheduler.model.csi import driver_of, handle_of
@@ -15,12 +16,11 @@ from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.model.row_cache import Rows
 from kajitori.upstream.features import enabled
 
-_ZONE, _REGION = "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
 ZONE_LABELS = {
-    _ZONE: _ZONE,
-    _REGION: _REGION,
-    "failure-domain.beta.kubernetes.io/zone": _ZONE,
-    "failure-domain.beta.kubernetes.io/region": _REGION,
+    LABEL_ZONE: LABEL_ZONE,
+    LABEL_REGION: LABEL_REGION,
+    LABEL_BETA_ZONE: LABEL_ZONE,
+    LABEL_BETA_REGION: LABEL_REGION,
 }
 """A volume's labels of topology, each with the label that a node may have instead."""
 _Handles = dict[str, set[str]]

@@ -8,6 +8,7 @@ import numpy as np
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
+from kajitori.api.well_known import ANNOTATION_BOUND_BY_CONTROLLER, ANNOTATION_SELECTED_NODE
 from kajitori.kit.clock import within
 from kajitori.scheduler.feasibility import claims
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Handle, PreBind, Reserve, Unschedulable
@@ -23,7 +24,6 @@ NOT_ENOUGH_SPACE = "node(s) did not have enough free storage"
 VOLUME_MISSING = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
 BIND_TIMEOUT_S = 600.0
 """The longest time that a pod holds its place while its volumes are being made."""
-BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
 
 
 class VolumesNotBound(Exception):
@@ -146,7 +146,7 @@ def _provisionable(claim: Object, cluster: Cluster) -> Mask:
 
 
 async def _select(claim: Object, node: str, handle: Handle) -> None:
-    patch = {"metadata": {"annotations": {claims.SELECTED_NODE: node}}}
+    patch = {"metadata": {"annotations": {ANNOTATION_SELECTED_NODE: node}}}
     async with handle.writes:
         await handle.client.patch(core.PERSISTENT_VOLUME_CLAIM, name_of(claim), patch, claim["metadata"]["namespace"])
 
@@ -164,7 +164,7 @@ async def _give(volume: Object, claim: Object, handle: Handle) -> None:
     }
     meta: Object = {"resourceVersion": volume["metadata"].get("resourceVersion")}
     if not volume["spec"].get("claimRef"):
-        meta["annotations"] = {BOUND_BY_CONTROLLER: "yes"}
+        meta["annotations"] = {ANNOTATION_BOUND_BY_CONTROLLER: "yes"}
     async with handle.writes:
         patch = {"metadata": meta, "spec": {"claimRef": reference}}
         await handle.client.patch(core.PERSISTENT_VOLUME, name_of(volume), patch)
@@ -182,7 +182,7 @@ async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handl
             return
         for key in planned.made:
             claim = cluster.claims.get(key, {"metadata": {}})
-            if (claim["metadata"].get("annotations") or {}).get(claims.SELECTED_NODE) == node:
+            if (claim["metadata"].get("annotations") or {}).get(ANNOTATION_SELECTED_NODE) == node:
                 reported.add(key)
             elif key in reported:
                 done.set_exception(VolumesNotBound(f'provisioning failed for PVC "{key.name}"'))

@@ -3,6 +3,7 @@
 from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, name_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
+from kajitori.api.well_known import LABEL_ROLE_PREFIX
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.status import status_of
@@ -30,7 +31,7 @@ async def find(workload: Object, view: View) -> Findings:
         own = [each for each in found if not each["key"].startswith("node.kubernetes.io/")]
         nodes += [name_of(node)] if own else []
         taints |= {f"{e['key']}={e.get('value', '')}:{e['effect']}".replace("=:", ":"): e for e in own}
-    if has_pods and taints and all(each.startswith("node-role.kubernetes.io/") for each in taints):
+    if has_pods and taints and all(each.startswith(LABEL_ROLE_PREFIX) for each in taints):
         view.note(f"it has no pod on {listed(nodes)}, because it does not tolerate {listed(taints)}")
     elif taints:
         added = [{name: each[name] for name in ("key", "value", "effect") if name in each} for each in taints.values()]

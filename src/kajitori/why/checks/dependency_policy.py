@@ -7,6 +7,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.api.selectors import from_label_selector
+from kajitori.api.well_known import LABEL_NAMESPACE_NAME
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.connections import connection_hops
 from kajitori.why.explanation import Evidence, Ref
@@ -132,7 +133,7 @@ async def _labels(pod: Object, view: View) -> Object:
 
 
 async def _peer(pod: Object, view: View) -> Object:
-    namespace = {"matchLabels": {"kubernetes.io/metadata.name": namespace_of(pod)}}
+    namespace = {"matchLabels": {LABEL_NAMESPACE_NAME: namespace_of(pod)}}
     return {"namespaceSelector": namespace, "podSelector": {"matchLabels": await _labels(pod, view)}}
 
 

@@ -6,7 +6,8 @@ from functools import partial
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, name_of
-from kajitori.api.objects.ingresses import LEGACY_CLASS, class_names, class_of, named_by
+from kajitori.api.objects.ingresses import class_names, class_of, named_by
+from kajitori.api.well_known import ANNOTATION_INGRESS_CLASS
 from kajitori.network.envoy.resources.notices import ANNOTATION, BAD_PATH, CLOSED
 from kajitori.network.ingress.ingress_rules import read_ingress, route
 from kajitori.why.check import Finding, Findings, Text, check
@@ -96,4 +97,4 @@ async def _of_built_in(ingress: Object, view: View) -> Findings:
 
 def _set_class(name: str, ingress: Object) -> None:
     ingress["spec"]["ingressClassName"] = name
-    (ingress["metadata"].get("annotations") or {}).pop(LEGACY_CLASS, None)
+    (ingress["metadata"].get("annotations") or {}).pop(ANNOTATION_INGRESS_CLASS, None)

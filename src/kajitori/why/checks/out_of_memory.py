@@ -6,6 +6,7 @@ from functools import partial
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.values import quantity
+from kajitori.api.well_known import ANNOTATION_LIMIT_RANGER
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import containers
@@ -52,8 +53,6 @@ async def find(pod: Object, view: View) -> Findings:
                 "heap": heap[0] if heap else "",
             }
             evidence = [each.exit_evidence(ended), (await log_of(each, view)).evidence()]
-            evidence.append(
-                Evidence("defaults of a LimitRange", annotations_of(pod).get("kubernetes.io/limit-ranger", ""))
-            )
+            evidence.append(Evidence("defaults of a LimitRange", annotations_of(pod).get(ANNOTATION_LIMIT_RANGER, "")))
             case = "node" if not limit else "heap" if heap_bytes >= limit_bytes else "limit"
             yield Finding(case, about, evidence, commands)

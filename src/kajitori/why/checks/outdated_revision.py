@@ -2,8 +2,9 @@
 
 from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.facts.status import REVISION_LABEL, is_healthy, partition_of, status_of
+from kajitori.why.facts.status import is_healthy, partition_of, status_of
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import delete
 from kajitori.why.view import View
@@ -23,7 +24,7 @@ async def find(pod: Object, view: View) -> Findings:
     if is_healthy(pod) or not is_a(owner := (await view.owners(pod))[-1], apps.STATEFUL_SET):
         return
     revision, ordinal = status_of(owner).get("updateRevision"), name_of(pod).rpartition("-")[2]
-    is_outdated = revision and labels_of(pod).get(REVISION_LABEL) != revision and ordinal.isdecimal()
+    is_outdated = revision and labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) != revision and ordinal.isdecimal()
     if is_outdated and int(ordinal) - (owner["spec"].get("ordinals") or {}).get("start", 0) >= partition_of(owner):
         about = {"owner": name_of(owner), "namespace": namespace_of(pod), "pod": name_of(pod)}
         yield Finding("outdated", about, commands=delete(pod, "--wait=false"))

@@ -4,6 +4,7 @@ from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object, controller_of, name_of, namespace_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.images import parse_image
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
@@ -37,9 +38,7 @@ _WORKLOADS_MAX = 5
 async def find(service: Object, view: View) -> Findings:
     spec, namespace = service["spec"], namespace_of(service)
     if not selector_of(service):
-        slices = await view.labeled(
-            discovery.ENDPOINT_SLICE, namespace, {"kubernetes.io/service-name": name_of(service)}
-        )
+        slices = await view.labeled(discovery.ENDPOINT_SLICE, namespace, {LABEL_SERVICE_NAME: name_of(service)})
         names = {port.get("name") or "" for each in slices for port in each.get("ports") or ()}
         for port in (each for each in spec.get("ports") or () if names and each.get("name", "") not in names):
             about = {

@@ -7,6 +7,7 @@ from cryptography import x509
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import SECRET_TLS
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.certificates import certificate_problem
 from kajitori.why.facts.services import EXTENSIONS, client_configs
@@ -36,7 +37,7 @@ from kajitori.why.view import View
     ),
 )
 async def find(obj: Object, view: View) -> Findings:
-    if obj.get("type") == "kubernetes.io/tls" and (problem := certificate_problem(obj, (), view.now_s)):
+    if obj.get("type") == SECRET_TLS and (problem := certificate_problem(obj, (), view.now_s)):
         yield Finding("expired" if problem[0] == "expired" else "invalid", {"time": problem[1]})
     for config in client_configs(obj):
         service = config.get("service")

@@ -2,6 +2,7 @@
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of
+from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref, State
 from kajitori.why.facts.claims import users_of
@@ -13,8 +14,8 @@ from kajitori.why.repairs import patch, put
 from kajitori.why.view import View
 
 _OWN = {
-    "kubernetes.io/pvc-protection",
-    "kubernetes.io/pv-protection",
+    FINALIZER_PVC_PROTECTION,
+    FINALIZER_PV_PROTECTION,
     "foregroundDeletion",
     "orphan",
     "customresourcecleanup.apiextensions.k8s.io",

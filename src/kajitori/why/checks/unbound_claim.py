@@ -6,17 +6,10 @@ from kajitori.api.kinds import core, storage
 from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, labels_of, name_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values import quantity
+from kajitori.api.well_known import ANNOTATION_SELECTED_NODE, NO_PROVISIONER
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.claims import (
-    KINDS,
-    NO_PROVISIONER,
-    SELECTED_NODE,
-    claims_of,
-    default_class,
-    pending_claims,
-    volumes_for,
-)
+from kajitori.why.facts.claims import KINDS, claims_of, default_class, pending_claims, volumes_for
 from kajitori.why.facts.names import closest, listed
 from kajitori.why.facts.status import quoted, state_since, status_of
 from kajitori.why.repairs import patch, put, recreate
@@ -79,7 +72,7 @@ async def _cause(claim: Object, view: View) -> Finding | None:
     name = claim["spec"].get("storageClassName") or ""
     found = await view.get(storage.STORAGE_CLASS, name) or {}
     if found.get("provisioner", NO_PROVISIONER) != NO_PROVISIONER and not claim["spec"].get("volumeName"):
-        if found.get("volumeBindingMode") != "Immediate" and SELECTED_NODE not in annotations_of(claim):
+        if found.get("volumeBindingMode") != "Immediate" and ANNOTATION_SELECTED_NODE not in annotations_of(claim):
             return None
         state = (
             "broken" if await view.warnings(claim) else state_since(claim["metadata"]["creationTimestamp"], view.now_s)

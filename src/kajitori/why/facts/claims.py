@@ -6,13 +6,12 @@ from kajitori.api.kinds import core, storage
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
 from kajitori.api.objects.pod_references import targets_of_pod
 from kajitori.api.objects.pods import is_terminal, phase
+from kajitori.api.well_known import ANNOTATION_DEFAULT_STORAGE_CLASS
 from kajitori.why.facts.status import status_of
 from kajitori.why.kinds import is_a
 from kajitori.why.view import View
 
 KINDS = (core.POD, core.PERSISTENT_VOLUME_CLAIM)
-NO_PROVISIONER = "kubernetes.io/no-provisioner"
-SELECTED_NODE = "volume.kubernetes.io/selected-node"
 
 
 def claim_names(pod: Object) -> list[str]:
@@ -46,7 +45,7 @@ def _by_claim(pod: Object) -> Iterable[Hashable]:
 
 async def default_class(view: View) -> str:
     classes = await view.some(storage.STORAGE_CLASS)
-    marked = (e for e in classes if annotations_of(e).get("storageclass.kubernetes.io/is-default-class") == "true")
+    marked = (e for e in classes if annotations_of(e).get(ANNOTATION_DEFAULT_STORAGE_CLASS) == "true")
     return next(map(name_of, marked), "")
 
 

@@ -10,6 +10,7 @@ from kajitori.api.meta import Object, key_of, labels_of, name_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
 from kajitori.api.objects.pods import amounts, is_active, is_critical, is_terminal, pod_requests
 from kajitori.api.values import quantity
+from kajitori.api.well_known import TAINT_UNSCHEDULABLE
 from kajitori.why.facts.names import closest
 from kajitori.why.facts.scheduling import rejection_of, smallest_change
 from kajitori.why.facts.status import status_of
@@ -79,7 +80,7 @@ def _fixed_obstacles(pod: Object, node: Object) -> Iterator[Step]:
     for taint in untolerated(spec, taints_of(node), ("NoSchedule", "NoExecute")):
         if not taint["key"].startswith("node.kubernetes.io/"):
             yield f"tolerate the taint {taint['key']}", partial(_tolerate, taint)
-        elif taint["key"] != "node.kubernetes.io/unschedulable":
+        elif taint["key"] != TAINT_UNSCHEDULABLE:
             yield f"repair the node ({taint['key']})", None
     for key, value in (spec.get("nodeSelector") or {}).items():
         if labels.get(key) != value:

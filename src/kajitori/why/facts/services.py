@@ -7,6 +7,7 @@ from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import admissionregistration, apiextensions, apiregistration, core, discovery, networking
 from kajitori.api.meta import Object, is_deleting, key_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import is_terminal
+from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.facts.names import closest, stem
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import template_of
@@ -88,7 +89,7 @@ async def pods_of(service: Object, view: View) -> list[Object]:
 
 
 async def ready_endpoints(service: Object, view: View) -> list[Object]:
-    own = {"kubernetes.io/service-name": name_of(service)}
+    own = {LABEL_SERVICE_NAME: name_of(service)}
     slices = await view.labeled(discovery.ENDPOINT_SLICE, namespace_of(service), own)
     endpoints = (endpoint for each in slices for endpoint in each.get("endpoints") or ())
     return [each for each in endpoints if (each.get("conditions") or {}).get("ready") is not False]

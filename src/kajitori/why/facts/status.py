@@ -10,7 +10,6 @@ from kajitori.why.explanation import Evidence, State
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.reader import last_seen
 
-REVISION_LABEL = "controller-revision-hash"
 GRACE_S = 60
 """The time that a step without an error may take before it counts as a failure."""
 

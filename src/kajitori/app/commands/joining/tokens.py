@@ -12,6 +12,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import SECRET
 from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import SECRET_BOOTSTRAP_TOKEN
 from kajitori.app.commands.joining.cluster_contact import key_hashes
 from kajitori.app.commands.joining.keys_transfer import VALID_S, collect, offer, seal
 from kajitori.cluster.credentials.administrator import ask
@@ -20,7 +21,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.network_options import reject_copy, reject_further_nodes
 from kajitori.cluster.datadir.record import ClusterRecord, read_record, require_server
 from kajitori.cluster.reports import JoinCommand, Token
-from kajitori.controllers.bootstrap_tokens import NAMESPACE, PREFIX, TYPE, expires_at_s, field_of, is_token
+from kajitori.controllers.bootstrap_tokens import NAMESPACE, PREFIX, expires_at_s, field_of, is_token
 from kajitori.kit.errors import CommandError
 
 GROUP = "system:bootstrappers:kubeadm:default-node-token"
@@ -63,7 +64,7 @@ def create_token(data_dir: Path, ttl_s: float, *, control_plane: bool = False) -
 def list_tokens(data_dir: Path) -> list[Token]:
     layout, now_s = Layout(data_dir), time.time()
     _server_record(layout)
-    found = ask(layout, lambda client: client.list(SECRET, NAMESPACE, field_selector=f"type={TYPE}"))
+    found = ask(layout, lambda client: client.list(SECRET, NAMESPACE, field_selector=f"type={SECRET_BOOTSTRAP_TOKEN}"))
     return [_listed(secret, now_s) for secret in found.items if is_token(secret)]
 
 
@@ -95,7 +96,11 @@ def token_object(token_id: str, token_secret: str, end_s: float | None) -> Objec
     }
     if end_s is not None:
         fields["expiration"] = timestamp(end_s)
-    return {"metadata": {"name": f"{PREFIX}{token_id}", "namespace": NAMESPACE}, "type": TYPE, "stringData": fields}
+    return {
+        "metadata": {"name": f"{PREFIX}{token_id}", "namespace": NAMESPACE},
+        "type": SECRET_BOOTSTRAP_TOKEN,
+        "stringData": fields,
+    }
 
 
 def _random(length: int) -> str:

@@ -8,14 +8,13 @@ import orjson
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of
 from kajitori.api.values.go_text import quoted
+from kajitori.api.well_known import ANNOTATION_LAST_APPLIED
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
 from kajitori.learn.shell.kubectl.delete import remove, wait_until_gone
 from kajitori.learn.shell.kubectl.differences import patched, three_way
 from kajitori.learn.shell.kubectl.errors import Error, from_source
 from kajitori.learn.shell.kubectl.printing import as_list, json_text
 from kajitori.learn.shell.kubectl.targets import from_files
-
-LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 async def _manifests(k: Kubectl) -> list[Target]:
@@ -57,16 +56,19 @@ async def _apply(k: Kubectl, target: Target) -> str:
         return "created"
     except StatusError as error:
         raise from_source(error, retrieving, target.source) from None
-    if not (last := annotations_of(current).get(LAST_APPLIED)):
+    if not (last := annotations_of(current).get(ANNOTATION_LAST_APPLIED)):
         k.note(
-            f"Warning: resource {target.kind.plural}/{target.name} is missing the {LAST_APPLIED} annotation which is "
+            f"Warning: resource {target.kind.plural}/{target.name} is missing the "
+            f"{ANNOTATION_LAST_APPLIED} annotation which is "
             "required by kubectl apply. kubectl apply should only be used on resources created declaratively by either "
             "kubectl create --save-config or kubectl apply. The missing annotation will be patched automatically."
         )
     try:
         patch, media_type = three_way(target.kind, orjson.loads(last or "{}"), wanted, current)
     except orjson.JSONDecodeError:
-        raise Error(f"the annotation {LAST_APPLIED} of {target} is not JSON: remove it with kubectl annotate") from None
+        raise Error(
+            f"the annotation {ANNOTATION_LAST_APPLIED} of {target} is not JSON: remove it with kubectl annotate"
+        ) from None
     try:
         if not patch or k.dry_run == "client":
             target.obj = patched(target.kind, current, patch, media_type)
@@ -92,9 +94,9 @@ def _info(target: Target) -> str:
 
 def _annotated(obj: Object) -> Object:
     """The object with a copy of itself in an annotation, from which the next apply learns which fields to remove."""
-    others = {key: value for key, value in annotations_of(obj).items() if key != LAST_APPLIED}
+    others = {key: value for key, value in annotations_of(obj).items() if key != ANNOTATION_LAST_APPLIED}
     text = json_text(obj | {"metadata": obj["metadata"] | {"annotations": others}}) + "\n"
-    return obj | {"metadata": obj["metadata"] | {"annotations": others | {LAST_APPLIED: text}}}
+    return obj | {"metadata": obj["metadata"] | {"annotations": others | {ANNOTATION_LAST_APPLIED: text}}}
 
 
 def _without_nulls(value: Any) -> Any:
@@ -147,7 +149,7 @@ async def _replace(k: Kubectl, target: Target) -> None:
     try:
         if not metadata.get("resourceVersion"):
             metadata["resourceVersion"] = (await k.read(target.path()))["metadata"]["resourceVersion"]
-        obj = _annotated(target.obj) if LAST_APPLIED in annotations_of(target.obj) else target.obj
+        obj = _annotated(target.obj) if ANNOTATION_LAST_APPLIED in annotations_of(target.obj) else target.obj
         target.obj = await k.write("PUT", target.path(), obj, fieldValidation=k.validation)
     except StatusError as error:
         raise from_source(error, "replacing", target.source) from None

@@ -8,6 +8,7 @@ from kajitori.api.meta import Object
 from kajitori.api.patch import json_patch
 from kajitori.api.selectors.label_syntax import label_value_errors
 from kajitori.api.values.go_text import quoted
+from kajitori.api.well_known import ANNOTATION_CHANGE_CAUSE
 from kajitori.api.yaml_documents import YamlError, load_yaml, yaml_error
 from kajitori.learn.shell.kubectl.command import JSON_PATCH, MERGE, STRATEGIC, Kubectl, Target
 from kajitori.learn.shell.kubectl.differences import patched, three_way
@@ -65,7 +66,7 @@ async def _set_pairs(k: Kubectl, target: Target, what: str, wanted: dict[str, st
         if what == "label" and key not in current and k.dry_run != "client":
             k.say(f"label {quoted(key)} not found.")
     changed = {key: value for key, value in wanted.items() if current.get(key) != value}
-    taken = [key for key in changed if key in current and key != "kubernetes.io/change-cause"]
+    taken = [key for key in changed if key in current and key != ANNOTATION_CHANGE_CAUSE]
     if taken and not k.flags.is_on("overwrite"):
         if what == "label":
             raise Error(

@@ -8,6 +8,7 @@ from kajitori.api.meta import Object, annotations_of, controller_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.api.selectors.label_syntax import label_key_errors, label_value_errors
 from kajitori.api.values.go_durations import go_duration
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
 from kajitori.learn.shell.kubectl.delete import until_gone
 from kajitori.learn.shell.kubectl.edits import edit, resources_and_pairs
@@ -118,7 +119,7 @@ async def _drain(k: Kubectl, node: Target) -> list[Error]:
         obstacles = _obstacles(pod.obj)
         for flag in [each for each in obstacles if not k.flags.is_on(each)][:1] or obstacles[-1:]:
             found.setdefault(flag, []).append(f"{pod.namespace}/{pod.name}")
-        if "ignore-daemonsets" not in obstacles and "kubernetes.io/config.mirror" not in annotations_of(pod.obj):
+        if "ignore-daemonsets" not in obstacles and ANNOTATION_MIRROR_POD not in annotations_of(pod.obj):
             pods.append(pod)
     named = [(flag, *words, ", ".join(found[flag])) for flag, words in _OBSTACLES.items() if flag in found]
     fatal: list[Error] = [
@@ -142,7 +143,7 @@ async def _drain(k: Kubectl, node: Target) -> list[Error]:
 
 def _obstacles(pod: Object) -> list[str]:
     owner = controller_of(pod)
-    if is_terminal(pod) or "kubernetes.io/config.mirror" in annotations_of(pod):
+    if is_terminal(pod) or ANNOTATION_MIRROR_POD in annotations_of(pod):
         return []
     if owner and owner["kind"] == "DaemonSet":
         return ["ignore-daemonsets"]

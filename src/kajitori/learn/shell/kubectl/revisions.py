@@ -4,9 +4,8 @@ from typing import NamedTuple
 
 from kajitori.api.columns import cells
 from kajitori.api.meta import Object, annotations_of, controller_of, uid_of
+from kajitori.api.well_known import ANNOTATION_REVISION, LABEL_POD_TEMPLATE_HASH
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
-
-REVISION, CHANGE_CAUSE = "deployment.kubernetes.io/revision", "kubernetes.io/change-cause"
 
 
 class Revision(NamedTuple):
@@ -29,7 +28,7 @@ async def revisions_of(k: Kubectl, target: Target) -> dict[int, Revision]:
     root, found = f"/apis/apps/v1/namespaces/{target.namespace}", {}
     if target.kind.kind == "Deployment":
         for each in await owned(k, target, f"{root}/replicasets"):
-            if (number := annotations_of(each).get(REVISION, "0")).isdecimal():
+            if (number := annotations_of(each).get(ANNOTATION_REVISION, "0")).isdecimal():
                 found[int(number)] = Revision(each, each["spec"]["template"])
     else:
         for each in await owned(k, target, f"{root}/controllerrevisions"):
@@ -40,5 +39,5 @@ async def revisions_of(k: Kubectl, target: Target) -> dict[int, Revision]:
 
 def without_hash(template: Object) -> Object:
     metadata = {key: value for key, value in template["metadata"].items() if value is not None}
-    labels = {key: value for key, value in metadata.get("labels", {}).items() if key != "pod-template-hash"}
+    labels = {key: value for key, value in metadata.get("labels", {}).items() if key != LABEL_POD_TEMPLATE_HASH}
     return template | {"metadata": metadata | {"labels": labels}}

@@ -3,19 +3,19 @@
 from kajitori.api.columns.cells import at
 from kajitori.api.meta import Object, annotations_of, condition_of
 from kajitori.api.times import timestamp
-from kajitori.learn.shell.kubectl.apply import LAST_APPLIED
+from kajitori.api.well_known import ANNOTATION_CHANGE_CAUSE, ANNOTATION_LAST_APPLIED, ANNOTATION_REVISION
 from kajitori.learn.shell.kubectl.command import JSON_PATCH, STRATEGIC, Kubectl, Target
 from kajitori.learn.shell.kubectl.describe.pods import pod_template
 from kajitori.learn.shell.kubectl.edits import edit
 from kajitori.learn.shell.kubectl.errors import Error
-from kajitori.learn.shell.kubectl.revisions import CHANGE_CAUSE, REVISION, Revision, revisions_of, without_hash
+from kajitori.learn.shell.kubectl.revisions import Revision, revisions_of, without_hash
 from kajitori.learn.shell.kubectl.tabs import tabbed
 from kajitori.learn.shell.kubectl.targets import select
 
 _WORKLOADS = ("deployments.apps", "daemonsets.apps", "statefulsets.apps")
 _OWN_ANNOTATIONS = (
-    LAST_APPLIED,
-    REVISION,
+    ANNOTATION_LAST_APPLIED,
+    ANNOTATION_REVISION,
     *(f"deployment.kubernetes.io/{each}" for each in ("revision-history", "desired-replicas", "max-replicas")),
     "deprecated.deployment.rollback.to",
 )
@@ -118,7 +118,7 @@ async def history(k: Kubectl) -> None:
         raise Error(f"revision must be a positive integer: {number}")
     for target in await _workloads(k, 'no history viewer has been implemented for "{}"'):
         revisions = await revisions_of(k, target)
-        causes = {at: annotations_of(each.holder).get(CHANGE_CAUSE) for at, each in revisions.items()}
+        causes = {at: annotations_of(each.holder).get(ANNOTATION_CHANGE_CAUSE) for at, each in revisions.items()}
         if not revisions:
             text = "No rollout history found."
         elif not number:
@@ -130,7 +130,7 @@ async def history(k: Kubectl) -> None:
         else:
             template = revisions[number].template
             if causes[number] and target.kind.kind == "Deployment":
-                template["metadata"].setdefault("annotations", {})[CHANGE_CAUSE] = causes[number]
+                template["metadata"].setdefault("annotations", {})[ANNOTATION_CHANGE_CAUSE] = causes[number]
             text = "".join(pod_template(template))
         k.report(target, f"{f'with revision #{number}' if number else ''}\n{text}")
 
@@ -138,10 +138,11 @@ async def history(k: Kubectl) -> None:
 async def undo(k: Kubectl) -> None:
     number, k.manager = k.flags.number("to-revision"), "kubectl"
     for target in await _workloads(k, 'no rollbacker has been implemented for "{}"'):
-        if LAST_APPLIED in annotations_of(target.obj):
+        if ANNOTATION_LAST_APPLIED in annotations_of(target.obj):
             k.note(
                 f"Warning: resource {target.kind.plural}/{target.name} was previously managed with 'kubectl apply'. "
-                f"Rolling back will not update the {LAST_APPLIED} annotation, which may cause unexpected behavior on "
+                f"Rolling back will not update the {ANNOTATION_LAST_APPLIED} annotation, "
+                "which may cause unexpected behavior on "
                 "future 'kubectl apply' operations. Consider using 'kubectl apply' with your previous configuration "
                 "file instead."
             )

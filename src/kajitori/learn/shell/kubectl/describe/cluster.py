@@ -11,6 +11,7 @@ from kajitori.api.meta import Object, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import needed_together
 from kajitori.api.values import quantity
 from kajitori.api.values.durations import time_since
+from kajitori.api.well_known import LABEL_ROLE, LABEL_ROLE_PREFIX
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
 from kajitori.learn.shell.kubectl.describe.lines import (
     UNSET,
@@ -43,8 +44,8 @@ _LIMITS["Max Limit/Request Ratio"] = "maxLimitRequestRatio"
 
 async def node(k: Kubectl, target: Target) -> Iterable[str]:
     obj, spec, status = target.obj, target.obj["spec"], target.obj["status"]
-    roles = {key.partition("/")[2] for key in labels_of(obj) if key.startswith("node-role.kubernetes.io/")}
-    roles.add(labels_of(obj).get("kubernetes.io/role", ""))
+    roles = {key.partition("/")[2] for key in labels_of(obj) if key.startswith(LABEL_ROLE_PREFIX)}
+    roles.add(labels_of(obj).get(LABEL_ROLE, ""))
     taints = sorted(spec.get("taints", ()), key=lambda each: (each["effect"], each["key"]))
     ranges = {"PodCIDR": spec.get("podCIDR"), "PodCIDRs": ",".join(spec.get("podCIDRs", ())) or None}
     lines = [

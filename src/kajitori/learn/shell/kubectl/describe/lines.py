@@ -7,12 +7,12 @@ from typing import Any
 from kajitori.api.meta import Object, annotations_of, controller_of, labels_of, name_of, namespace_of
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.go_text import go_text
+from kajitori.api.well_known import ANNOTATION_LAST_APPLIED
 
 Lines = Iterator[str]
 """Each ends with a newline."""
 NONE, UNSET = "<none>", "<unset>"
 _ANNOTATION_MAX = 140
-_HIDDEN = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 def fields(values: Mapping[str, Any], level: int = 0) -> Lines:
@@ -43,7 +43,7 @@ def annotations(obj: Object, title: str = "Annotations") -> str:
     entries = []
     for key, value in sorted(annotations_of(obj).items()):
         text, width = value.removesuffix("\n"), _ANNOTATION_MAX - 2
-        if key == _HIDDEN:
+        if key == ANNOTATION_LAST_APPLIED:
             continue
         if len(key) + len(text) > width or "\n" in text:
             entries += [f"{key}:", *(f"  {line[:width]}{'...' * (len(line) > width)}" for line in text.split("\n"))]

@@ -7,6 +7,7 @@ from kajitori.api.columns.cells import at
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import Object, annotations_of, labels_of, uid_of
 from kajitori.api.values.go_text import go_text
+from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
 from kajitori.learn.shell.kubectl.describe import cluster, networking, pods, workloads
 from kajitori.learn.shell.kubectl.describe.lines import NONE, Lines, annotations, labels, table
@@ -73,7 +74,7 @@ async def _text(k: Kubectl, target: Target, *, with_events: bool) -> str:
 
 async def _events(k: Kubectl, target: Target) -> list[Object] | None:
     path = f"/api/v1/namespaces/{target.namespace}/events" if target.namespace else "/api/v1/events"
-    mirrored = annotations_of(target.obj).get("kubernetes.io/config.mirror")
+    mirrored = annotations_of(target.obj).get(ANNOTATION_MIRROR_POD)
     uids = [mirrored or uid_of(target.obj), *[target.name] * (target.kind.kind == "Node")]
     try:
         found = await k.items(path, fieldSelector=f"involvedObject.name={target.name}")
