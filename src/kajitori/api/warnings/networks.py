@@ -4,9 +4,10 @@ from collections.abc import Iterator
 
 from kajitori.api.meta import Object
 from kajitori.api.warnings.addresses import address_warnings, cidr_warnings
-from kajitori.api.well_known import ANNOTATION_TOPOLOGY_MODE, (
+from kajitori.api.well_known import (
     ANNOTATION_INGRESS_CLASS,
     ANNOTATION_TOPOLOGY_HINTS,
+    ANNOTATION_TOPOLOGY_MODE,
     LABEL_ENDPOINTS_MANAGED_BY,
     LABEL_SLICE_MANAGED_BY,
 )
@@ -22,14 +23,12 @@ def service_warnings(new: Object, old: Object | None) -> list[str]:
     return list(_service(new))
 
 
-def _service(service: Object) -> Iterator[str]:
+def _service(service: Object) -> Iterator[str]:  # noqa: C901
     spec = service.get("spec") or {}
     kind, external = spec.get("type"), spec.get("externalIPs") or ()
     headless = kind == "ClusterIP" and spec.get("clusterIP") == "None"
     if ANNOTATION_TOPOLOGY_HINTS in (service["metadata"].get("annotations") or ()):
-        yield (
-            f"annotation {ANNOTATION_TOPOLOGY_HINTS} is deprecated, please use {ANNOTATION_TOPOLOGY_MODE} instead"
-        )
+        yield (f"annotation {ANNOTATION_TOPOLOGY_HINTS} is deprecated, please use {ANNOTATION_TOPOLOGY_MODE} instead")
     if spec.get("clusterIP") not in (None, "", "None"):
         for index, address in enumerate(spec.get("clusterIPs") or ()):
             yield from address_warnings(f"spec.clusterIPs[{index}]", address)
