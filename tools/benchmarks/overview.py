@@ -33,7 +33,7 @@ def _measure_node(arguments: argparse.Namespace) -> None:
             print(figure.row(), flush=True)
 
 
-def main() -> None:
+def main() -> None:  # noqa: C901
     parser = argparse.ArgumentParser(prog="./run bench", description=__doc__)
     parser.add_argument("--server", help="measure this API server instead of one of our own")
     token = os.environ.get("KAJITORI_BENCH_TOKEN")

@@ -115,7 +115,7 @@ def hostile(chance: random.Random) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def _schema(chance: random.Random, depth: int) -> dict[str, Any]:
+def _schema(chance: random.Random, depth: int) -> dict[str, Any]:  # noqa: C901
     kind = chance.choice(("object", "object", "array", "string", "integer", "number", "boolean"))
     if depth > 8:
         kind = chance.choice(("object", "array"))

@@ -85,7 +85,7 @@ class Pipeline:
     def __call__(self, request: Request) -> Coroutine[Any, Any, Response]:
         return self.respond(request, None)
 
-    async def respond(self, request: Request, user: User | None) -> Response:
+    async def respond(self, request: Request, user: User | None) -> Response:  # noqa: C901
         """`user` is given for calls inside the process, which are authenticated already."""
         started_s = request.received_s = self._clock.monotonic()
         info = request_info(request.method, request.path, request.query)
@@ -132,7 +132,7 @@ class Pipeline:
         self._metrics.observe(info, resource, response, self._clock.monotonic() - started_s)
         return response
 
-    async def _serve(
+    async def _serve(  # noqa: C901
         self, request: Request, info: RequestInfo, resource: Resource | None, user: User | None, warnings: list[str]
     ) -> Response:
         extension, trail = self.extension, request.trail

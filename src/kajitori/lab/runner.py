@@ -17,7 +17,7 @@ from kajitori.lab.results import Results, remove_results
 from kajitori.lab.sweep_results import SweepResults
 
 
-def run(
+def run(  # noqa: C901
     experiment: str | Path | Mapping[str, Any] | Experiment,
     *,
     out: str | Path | None = None,

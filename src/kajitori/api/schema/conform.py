@@ -96,7 +96,7 @@ _OWN_DECODERS = frozenset((TIME, MICRO_TIME, INT_OR_STRING, QUANTITY))
 _STRUCT_NAME = re.compile(r"(?<=Go struct field )\w+")
 
 
-def _at_once(node: Node | None, value: Any, at: Place | None) -> _Mismatch | None:
+def _at_once(node: Node | None, value: Any, at: Place | None) -> _Mismatch | None:  # noqa: C901
     """The first error of a type with its own decoder, which stops Go's decoder at once. Other errors are only reported
     at the end of the document, so this one comes first. Its message names the struct that holds the type."""
     if node is None:
@@ -169,7 +169,7 @@ def fill(definition: str, obj: Object) -> None:
     conform_definition(definition, obj)
 
 
-def _struct(node: Node, obj: Object, at: Place | None, unknown: list[str], stored: Any = None) -> None:
+def _struct(node: Node, obj: Object, at: Place | None, unknown: list[str], stored: Any = None) -> None:  # noqa: C901
     """`stored` is the value that the stored object has in this place, if any."""
     fields, before = node.fields, stored if type(stored) is dict else None
     dropped = []

@@ -268,7 +268,7 @@ def validate_resource_quota(quota: Object) -> list[FieldError]:
     return first_errors(_resource_quota(quota.get("spec") or {}))
 
 
-def _resource_quota(spec: Object) -> Errors:
+def _resource_quota(spec: Object) -> Errors:  # noqa: C901
     yield from _amounts("spec.hard", {"spec": spec})
     scopes = spec.get("scopes") or []
     for scope in scopes:

@@ -170,7 +170,7 @@ def _shown_columns(columns: list[Object] | None) -> list[InOrder] | None:
     ]
 
 
-def _versions(spec: Object, judged: list[Object | None]) -> Errors:
+def _versions(spec: Object, judged: list[Object | None]) -> Errors:  # noqa: C901
     versions = spec.get("versions") or []
     shown = _shown_versions(spec.get("versions"))
     names = [version.get("name") or "" for version in versions]

@@ -75,7 +75,7 @@ def _schema_errors(path: str, schema: Object, place: _Place, unsound: set[str]) 
         unsound.add(path)
 
 
-def _schema(path: str, schema: Object, place: _Place, unsound: set[str]) -> Errors:
+def _schema(path: str, schema: Object, place: _Place, unsound: set[str]) -> Errors:  # noqa: C901
     kind = schema.get("type") or ""
     if kind and kind not in _TYPES:
         yield from one_of(f"{path}.type", kind, _TYPES)
@@ -109,7 +109,7 @@ def _schema(path: str, schema: Object, place: _Place, unsound: set[str]) -> Erro
             yield invalid(f"{at}.fieldPath", field_path, "must be a valid path")
 
 
-def _children(path: str, schema: Object, place: _Place, *, is_root: bool) -> Iterator[tuple[str, Object, _Place]]:
+def _children(path: str, schema: Object, place: _Place, *, is_root: bool) -> Iterator[tuple[str, Object, _Place]]:  # noqa: C901
     """The schemas inside a schema, with their paths and contexts."""
     if isinstance(values := schema.get("additionalProperties"), dict):
         why = "inside additionalProperties applying to object metadata"

@@ -12,7 +12,7 @@ def validate_api_service(service: Object) -> list[FieldError]:
     return first_errors(_api_service(service))
 
 
-def _api_service(service: Object) -> Errors:
+def _api_service(service: Object) -> Errors:  # noqa: C901
     spec, name = service.get("spec") or {}, service["metadata"].get("name") or ""
     group, version = spec.get("group") or "", spec.get("version") or ""
     wanted = f"{version}.{group}" if group else f"{version}."

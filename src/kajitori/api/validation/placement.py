@@ -75,7 +75,7 @@ def node_selector(path: str, selector: Object) -> Errors:
         yield from _node_term(at, term)
 
 
-def _node_term(path: str, term: Object) -> Errors:
+def _node_term(path: str, term: Object) -> Errors:  # noqa: C901
     for requirement, at in each(term, "matchExpressions", path):
         operator, values = requirement.get("operator") or "", requirement.get("values") or []
         if operator in ("In", "NotIn"):

@@ -260,7 +260,7 @@ def _moved(spec: Object, before: Object) -> Errors:
                 yield forbidden(f"spec.{field}[{index}].name", detail)
 
 
-def _container_resizes(spec: Object, before: Object) -> Errors:
+def _container_resizes(spec: Object, before: Object) -> Errors:  # noqa: C901
     """Sets resizable values to the old ones. Any difference that remains is an error."""
     for field in ("initContainers", "containers"):
         for index, (container, old) in enumerate(zip(spec.get(field) or (), before.get(field) or (), strict=True)):

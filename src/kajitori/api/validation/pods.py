@@ -244,7 +244,7 @@ def _host_users(path: str, spec: Object) -> Errors:
             yield forbidden(f"{path}.{field}", "when `hostUsers` is false")
 
 
-def _dns_config(path: str, spec: Object) -> Errors:
+def _dns_config(path: str, spec: Object) -> Errors:  # noqa: C901
     config, at = spec.get("dnsConfig"), f"{path}.dnsConfig"
     if spec.get("dnsPolicy") == "None":
         if config is None:

@@ -390,7 +390,7 @@ def _access_modes(path: str, spec: Object) -> Errors:
         yield forbidden(f"{path}.accessModes", "may not use ReadWriteOncePod with other access modes")
 
 
-def _volume_of_cluster(spec: Object) -> Errors:
+def _volume_of_cluster(spec: Object) -> Errors:  # noqa: C901
     yield from _access_modes("spec", spec)
     capacity = spec.get("capacity")
     if not capacity:

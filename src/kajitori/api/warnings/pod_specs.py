@@ -40,7 +40,7 @@ def pod_warnings(new: Object, old: Object | None) -> list[str]:
     return [*found, *template_warnings("", new)]
 
 
-def template_warnings(path: str, template: Object) -> Iterator[str]:
+def template_warnings(path: str, template: Object) -> Iterator[str]:  # noqa: C901
     """Warnings about a pod template at `path`. For a pod, `path` is empty."""
     prefix = f"{path}." if path else ""
     at, spec = f"{prefix}spec", template.get("spec") or {}

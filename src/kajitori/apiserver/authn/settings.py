@@ -67,7 +67,7 @@ def _anonymous(top: Section) -> Anonymous:
     return Anonymous(enabled, frozenset(paths) if paths else None)
 
 
-def _issuer(section: Section, compiled: Compile, own_issuers: Sequence[str]) -> Any:
+def _issuer(section: Section, compiled: Compile, own_issuers: Sequence[str]) -> Any:  # noqa: C901
     from kajitori.apiserver.authn.oidc.claims import Mapped, Mappings, Rule
     from kajitori.apiserver.authn.oidc.tokens import Issuer
 

@@ -65,7 +65,7 @@ def keep_server_fields(new: Object, old: Object) -> None:
         new_metadata.pop("generateName", None)
 
 
-def validate(resource: Resource, metadata: Object, stored: Object | None = None) -> list[FieldError]:
+def validate(resource: Resource, metadata: Object, stored: Object | None = None) -> list[FieldError]:  # noqa: C901
     """The errors in upstream's order: generateName, name, namespace, labels, annotations, ownerReferences,
     finalizers. Fields that an update leaves as they are in `stored` were checked when they were written."""
     if stored is not None:

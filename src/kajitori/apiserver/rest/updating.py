@@ -137,7 +137,7 @@ async def change_object(
     raise Conflict.modified(resource.group, resource.plural, context.name)
 
 
-async def _attempt(
+async def _attempt(  # noqa: C901
     backend: Backend, resource: Resource, context: RequestContext, current: Current, change: Change
 ) -> bytes:
     options, subresource, facade = change.options, change.subresource, change.facade

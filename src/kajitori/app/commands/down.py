@@ -30,7 +30,7 @@ from kajitori.kit.system.console import kill_command
 from kajitori.kit.system.users import is_root
 
 
-def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> Stopped:
+def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> Stopped:  # noqa: C901
     layout = Layout(root)
     began = time.monotonic()
     if not data_dir.entries(layout) or not data_dir.is_ours(layout):

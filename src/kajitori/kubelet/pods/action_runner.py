@@ -105,7 +105,7 @@ class PodActions:
     def volumes(self) -> Mapping[str, MountedVolume]:
         return self._volumes.mounted
 
-    async def perform(self, action: Action, status_written: Drained) -> None:
+    async def perform(self, action: Action, status_written: Drained) -> None:  # noqa: C901
         """Raises ActionFailed."""
         try:
             match action:

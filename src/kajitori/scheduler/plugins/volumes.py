@@ -170,7 +170,7 @@ async def _give(volume: Object, claim: Object, handle: Handle) -> None:
         await handle.client.patch(core.PERSISTENT_VOLUME, name_of(volume), patch)
 
 
-async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handle, timeout_s: float) -> None:
+async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handle, timeout_s: float) -> None:  # noqa: C901
     """Raises VolumesNotBound, also when a provisioner removes the annotation because it cannot serve this node."""
     cluster = handle.cluster
     done: asyncio.Future[None] = asyncio.get_running_loop().create_future()

@@ -34,7 +34,7 @@ _NONE = "no pod has the labels {selector}"
     no_pods=Text("NoPods", _NONE, "correct the Service's selector, or deploy its pods"),
     no_selector=Text("NoEndpoints", "it has no selector and no ready endpoint", "add a selector or an EndpointSlice"),
 )
-async def find(service: Object, view: View) -> Findings:
+async def find(service: Object, view: View) -> Findings:  # noqa: C901
     selector, namespace = selector_of(service), namespace_of(service)
     if not selector:
         needs_none = service["spec"].get("type") == "ExternalName" or key_of(service) in _BUILT_IN

@@ -77,7 +77,7 @@ def _string(value: Any, places: int) -> str:
     return _text(value, 0)
 
 
-def _text(value: Any, depth: int) -> str:
+def _text(value: Any, depth: int) -> str:  # noqa: C901
     if depth > _DEPTH_MAX:
         raise EvaluationError("error during formatting: nested too deeply")
     match value:

@@ -89,7 +89,7 @@ def _amount(text: str) -> tuple[str, str]:
         raise Error(str(error)) from None
 
 
-async def env(k: Kubectl) -> None:
+async def env(k: Kubectl) -> None:  # noqa: C901
     words, pairs = resources_and_pairs(k.flags.words, "environment")
     pairs, pattern = [*k.flags.every("env"), *pairs], k.flags.text("containers", "*")
     if not words and "filename" not in k.flags:
