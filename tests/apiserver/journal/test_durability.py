@@ -2,6 +2,7 @@
 
 import base64
 import shutil
+from contextlib import closing
 
 import apsw
 import pytest
@@ -45,6 +46,28 @@ async def test_a_restart_loses_nothing(config):
     await begin(config, storage := MemoryStorage())
     assert await history(config, storage) == (BEGUN, [])
     assert config.path.stat().st_mode & 0o077 == 0
+
+
+@pytest.mark.parametrize("page_bytes", [None, 4096, 16384], ids=["new", "earlier and small", "earlier"])
+@asynchronous
+async def test_a_small_update_writes_less_to_the_journal_than_to_the_datastore(config, page_bytes):
+    def logged_bytes():
+        return [config.path.with_name(f"{name}-wal").stat().st_size for name in ("journal", "store.db")]
+
+    await begin(config, storage := await SqliteStorage.open(config.path.with_name("store.db")))
+    if page_bytes:
+        with closing(apsw.Connection(str(config.path))) as earlier:
+            earlier.execute(f"PRAGMA journal_mode = TRUNCATE; PRAGMA page_size = {page_bytes}; VACUUM").fetchall()
+    assert await history(config, storage) == (BEGUN, [])
+    async with journaled(config, storage) as (server, alice):
+        await server.journal.flush()
+        before = logged_bytes()
+        for number in range(10):
+            await set_data(alice, "a", k=str(number))
+            await server.journal.flush()
+        journal, datastore = (now - then for now, then in zip(logged_bytes(), before, strict=True))
+    await storage.close()
+    assert 0 < journal < datastore
 
 
 @pytest.mark.parametrize(

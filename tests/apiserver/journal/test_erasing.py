@@ -39,7 +39,8 @@ async def leak(client):
 
 
 def has_password(path):
-    return any(each.encode() in path.read_bytes() for each in (PASSWORD, PASSWORD[::-1]))
+    stored = b"".join(file.read_bytes() for file in path.parent.glob(f"{path.name}*"))
+    return any(each.encode() in stored for each in (PASSWORD, PASSWORD[::-1]))
 
 
 @pytest.mark.parametrize("cipher", [None, Reversing()])
@@ -83,7 +84,7 @@ async def test_other_servers_erase_it_too_even_if_they_were_down(tmp_path, monke
         await storage.compact(await storage.revision())
         async with journaled(down, storage) as (_, carol):
             assert len((await changes(carol))["items"]) == (0 if is_forgotten else 3)
-    assert not has_password(up.path) and not (down.path.exists() and has_password(down.path))
+    assert not has_password(up.path) and not has_password(down.path)
 
 
 @asynchronous

@@ -5,6 +5,7 @@ take and return many rows at once.
 """
 
 import logging
+import math
 import os
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
@@ -67,6 +68,11 @@ _OLDEST = """SELECT json_group_array(json_array(last, id, size, last_s)) FROM (
     SELECT * FROM blocks WHERE namespace = ? AND kind = ? AND name = ? AND last > ? ORDER BY last LIMIT 32)"""
 _LANES = "SELECT json_group_array(json_array(namespace, kind, name, size)) FROM lanes"
 _BATCH_BLOCKS, _BATCH_BYTES = 256, 1 << 20
+_PAGE_BYTES = 1024
+"""Even the smallest transaction writes a page of every table and index: about ten."""
+_EXPIRY_PERIOD_S = 60.0
+"""Expiry in every transaction would double the pages that it writes."""
+_LOG_BYTES_MAX = 4 << 20
 _UNSPILLED_BYTES = 8 << 20
 _FREED_PART = 12
 """A round of eviction reads the sizes of all lanes, so it frees this part of the journal beyond the excess."""
@@ -80,6 +86,7 @@ class JournalFile:
         self._connection: apsw.Connection | None = None
         self._plain_kinds: set[str] = set()
         """Those with unencrypted states."""
+        self._expired_before_s = -math.inf
         self.position: int | None = None
         """The revision up to which `append` has succeeded."""
 
@@ -100,15 +107,13 @@ class JournalFile:
             os.close(os.open(path, os.O_CREAT | os.O_RDWR, 0o600))
         connection = apsw.Connection(str(path or ":memory:"))
         try:
-            # A rollback journal writes new pages once, a write-ahead log twice. Large pages need fewer system calls.
-            page_bytes = 16384 if path and self._config.size_bytes >= 16 << 20 else 4096
-            connection.pragma("page_size", page_bytes)
+            connection.pragma("page_size", _PAGE_BYTES if path else 4096)
             connection.pragma("auto_vacuum", "INCREMENTAL")
-            connection.pragma("journal_mode", "TRUNCATE" if path else "MEMORY")
-            connection.pragma("synchronous", "NORMAL")  # two fsyncs per transaction instead of three
+            if path:
+                _use_write_ahead_log(connection, min(_LOG_BYTES_MAX, self._config.size_bytes // 32))
             connection.pragma("cache_size", -512)
-            # Each spill of changed pages in the middle of a transaction costs an fsync.
-            connection.pragma("cache_spill", _UNSPILLED_BYTES // page_bytes)
+            # A page that is spilled in the middle of a transaction may be written twice.
+            connection.pragma("cache_spill", _UNSPILLED_BYTES // connection.pragma("page_size"))
             found = connection.pragma("user_version")
             if not found:
                 with connection:
@@ -133,8 +138,8 @@ class JournalFile:
         self.position = None
         if (path := self._config.path) is not None:
             try:
-                for each in (path, path.with_name(f"{path.name}-journal")):
-                    each.unlink(missing_ok=True)
+                for suffix in ("", "-wal", "-shm", "-journal"):
+                    path.with_name(path.name + suffix).unlink(missing_ok=True)
             except OSError as error:
                 raise Unavailable(f"the journal {path} cannot be deleted: {error.strerror}") from error
 
@@ -175,7 +180,7 @@ class JournalFile:
             values = {"position": span[1], "cluster": cluster, "since_s": meta.get("since_s", now_s)}
             connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", values.items())
             if connection.pragma("freelist_count") * 4 > connection.pragma("page_count"):
-                connection.execute("PRAGMA incremental_vacuum(256)").fetchall()
+                connection.execute("PRAGMA incremental_vacuum(4096)").fetchall()
         self.position = span[1]
 
     def _insert(self, connection: apsw.Connection, blocks: Sequence[Block]) -> None:
@@ -190,6 +195,9 @@ class JournalFile:
         connection.execute(f"INSERT INTO incoming VALUES {rows}", values, can_cache=len(blocks) <= 8)
 
     def _expire(self, connection: apsw.Connection, before_s: float) -> None:
+        if abs(before_s - self._expired_before_s) < _EXPIRY_PERIOD_S:
+            return
+        self._expired_before_s = before_s
         if last := connection.execute("SELECT max(+last) FROM blocks WHERE last_s < ?", (before_s,)).get:
             connection.execute("DELETE FROM blocks WHERE last_s < ?", (before_s,))
             connection.execute("DELETE FROM gaps WHERE last <= ? AND reason != 'expired'", (last,))
@@ -216,9 +224,11 @@ class JournalFile:
         self._plain_kinds.difference_update(kinds)
 
     def vacuum(self) -> None:
-        """Rewrites the file without its free pages, or else deletes it."""
+        """Rewrites the file without its free pages and empties its log, or else deletes both."""
         try:
-            (self._connection or self._open()).execute("VACUUM")
+            connection = self._connection or self._open()
+            connection.execute("VACUUM")
+            connection.wal_checkpoint("main", apsw.SQLITE_CHECKPOINT_TRUNCATE)
         except (apsw.Error, OSError) as error:
             self.erase()
             raise Unavailable(f"the journal cannot be rewritten, and begins again: {error}") from error
@@ -252,6 +262,22 @@ class _Victims:
         blocks = orjson.dumps(self._blocks).decode()
         self._connection.execute("DELETE FROM blocks WHERE id IN (SELECT value FROM json_each(?))", (blocks,))
         _add_gaps(self._connection, self._gaps.values())
+
+
+def _use_write_ahead_log(connection: apsw.Connection, log_bytes: int) -> None:
+    """Also converts a file with the larger pages of earlier releases, which can still read it afterwards."""
+    if connection.pragma("page_size") != _PAGE_BYTES:
+        connection.pragma("journal_mode", "DELETE")  # a file with a write-ahead log keeps its page size
+        connection.pragma("page_size", _PAGE_BYTES)
+        try:
+            connection.execute("VACUUM")
+        except (apsw.FullError, apsw.IOError) as error:
+            log.warning("the journal keeps its large pages, and writes more, until the next start: %s", error)
+    connection.pragma("journal_mode", "WAL")
+    # Only checkpoints sync. What a power loss takes from the log is recovered from the datastore.
+    connection.pragma("synchronous", "NORMAL")
+    connection.pragma("wal_autocheckpoint", log_bytes // connection.pragma("page_size"))
+    connection.pragma("journal_size_limit", log_bytes)
 
 
 def _batches(blocks: Sequence[Block], bytes_max: int) -> Iterator[list[Block]]:
