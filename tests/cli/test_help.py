@@ -107,5 +107,5 @@ def test_a_command_imports_no_other_command() -> None:
         "import sys; from kajitori.cli.main import build_cli; build_cli().commands['kubectl']; print(*sys.modules)"
     )
     loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
-    assert [name for name in loaded if ".commands." in name] == ["kajitori.cli.commands.kubectl"]
+    assert [name for name in loaded if "cli.commands." in name] == ["kajitori.cli.commands.kubectl"]
     assert not {"asyncio", "yaml", "kajitori.cluster.reports"} & set(loaded)

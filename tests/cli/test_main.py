@@ -77,7 +77,7 @@ def test_kubectl_gets_every_argument() -> None:
     fake = Recorded()
     typed = ("exec", "-it", "web", "--", "sh", "-c", "ls --help")
     assert _run(fake, "kubectl", "--data-dir", "/here", *typed) == 0
-    assert fake.calls == [("replace_with_kubectl", (Path("/here"), typed))]
+    assert fake.calls == [("replace_with_kubectl", (Path("/here"), typed, True))]
     assert _run(fake, "kubectl", "--help") == 0
     assert fake.calls[1][1][1] == ("--help",)
 

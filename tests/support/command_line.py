@@ -30,6 +30,7 @@ def kajitori(*arguments: object, fake: object = None) -> int:
     """Returns the exit code. The methods of `fake` replace the implementations with the same names."""
     with ExitStack() as stack:
         stack.enter_context(mock.patch.object(sys, "argv", ["kajitori", *map(str, arguments)]))
+        stack.enter_context(mock.patch.dict("os.environ"))
         if fake is not None:
             _replace_implementations(stack, fake)
         try:

@@ -6,7 +6,8 @@ import click
 
 from kajitori.app.commands.entering import enter_sandbox, releasing_name
 from kajitori.cli.help import Command
-from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, cluster_name, data_dir_option, yes_option
+from kajitori.cli.options.selection import selection
+from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option, yes_option
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.kit.console import progress
 
@@ -42,7 +43,7 @@ def restore(data_dir: Path, archive: Path, force: bool, yes: bool) -> None:
     from kajitori.app.commands.sandboxed import enter_new
     from kajitori.cluster.backup.archive import has_volumes
 
-    enter_new(data_dir, cluster_name(), lambda: has_volumes(archive))
+    enter_new(data_dir, selection().name, lambda: has_volumes(archive))
     from kajitori.cluster.backup.restore import restore as run_restore
 
     with releasing_name(data_dir):

@@ -3,10 +3,9 @@
 from pathlib import Path
 
 import click
-from click.core import ParameterSource
 
-from kajitori.app.commands.options import WhyOptions
 from kajitori.cli.help import Command
+from kajitori.cli.options.selection import select_access
 from kajitori.cli.options.shared import data_dir_option, lessons_option, user_kubeconfig_options
 
 _EXAMPLES = (
@@ -26,9 +25,7 @@ _EXAMPLES = (
 @lessons_option
 @user_kubeconfig_options
 @data_dir_option
-@click.pass_context
 def dashboard(
-    context: click.Context,
     *,
     port: int,
     no_browser: bool,
@@ -44,8 +41,7 @@ def dashboard(
     Every request runs as the user of the kubeconfig, which may be that of any cluster. The printed URL signs in one
     browser; after that, a new URL is printed.
     """
-    is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
-    access = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, "")
+    access = select_access(data_dir, kubeconfig, context_name, user)
     from kajitori.app.commands.dashboard import serve_dashboard
 
     serve_dashboard(access, port, click.echo, browser=not no_browser, read_only=read_only, lessons=lessons)

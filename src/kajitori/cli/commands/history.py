@@ -9,6 +9,7 @@ from click.core import ParameterSource
 from kajitori.api.kinds.journal import ACTOR_TYPES
 from kajitori.app.commands.options import HistoryQuery, WhyOptions
 from kajitori.cli.help import Command
+from kajitori.cli.options.selection import select_access
 from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options, yes_option
 from kajitori.cli.output import print_json
 from kajitori.history.arguments import kinds_and_name, moment
@@ -69,7 +70,7 @@ def history(
     revision --since; without --since, print the current revision. The values of Secrets are redacted.
     """
     given = {name for name in context.params if context.get_parameter_source(name) is ParameterSource.COMMANDLINE}
-    options = WhyOptions(data_dir, "data_dir" in given, kubeconfig, context_name, user, namespace)
+    options = select_access(data_dir, kubeconfig, context_name, user, namespace)
     try:
         kinds, name = kinds_and_name(kinds)
         (first, since_s), (last, until_s) = moment("--since", since), moment("--until", until)

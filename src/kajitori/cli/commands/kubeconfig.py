@@ -4,9 +4,9 @@ import shlex
 from pathlib import Path
 
 import click
-from click.core import ParameterSource
 
 from kajitori.cli.help import Command
+from kajitori.cli.options.selection import selection
 from kajitori.cli.options.shared import only_data_dir_option
 from kajitori.cluster.datadir.locations import is_cluster_name, named_data_dir
 from kajitori.kit.console import progress
@@ -36,9 +36,9 @@ def kubeconfig(data_dir: Path, merge: bool, name: str | None, server: str) -> No
     --merge changes no other entry, and sets the current context only if there is none. Under sudo it writes to the
     invoking user's kubeconfig. `kajitori down --purge` removes the context.
     """
-    has_directory = click.get_current_context().get_parameter_source("data_dir") is not ParameterSource.DEFAULT
-    if name and not has_directory and is_cluster_name(name) and named_data_dir(name).is_dir():
-        data_dir = named_data_dir(name)
+    named = named_data_dir(name) if name and is_cluster_name(name) else None
+    if named and named.is_dir() and selection().data_dir_option in (None, named):
+        data_dir = named
     elif name is not None and not (merge and name.strip()):
         raise click.UsageError("--name needs --merge and must not be empty, unless it is a cluster in `kajitori list`")
     if not merge:

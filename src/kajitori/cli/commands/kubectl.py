@@ -6,6 +6,7 @@ from typing import Any
 import click
 
 from kajitori.cli.help import Command
+from kajitori.cli.options.selection import selection
 from kajitori.cli.options.shared import data_dir_option
 from kajitori.cluster.datadir.locations import default_data_dir
 
@@ -43,4 +44,4 @@ def kubectl(data_dir: Path, arguments: tuple[str, ...]) -> None:
     """
     from kajitori.cluster.host.kubectl import replace_with_kubectl
 
-    replace_with_kubectl(data_dir, arguments)
+    replace_with_kubectl(data_dir, arguments, is_explicit=selection().is_explicit)

@@ -4,10 +4,10 @@ from pathlib import Path
 from typing import Any
 
 import click
-from click.core import ParameterSource
 
-from kajitori.app.commands.options import LabOptions, WhyOptions
+from kajitori.app.commands.options import LabOptions
 from kajitori.cli.help import Group
+from kajitori.cli.options.selection import select_access
 from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option
 from kajitori.kit.errors import CommandError
 
@@ -43,8 +43,7 @@ def lab() -> None:
     help="The scheduler alone, or the whole control plane. [default: that of the experiment]",
 )
 @click.option("-j", "--jobs", type=click.IntRange(1, 1024), help="Number of parallel runs. [default: one per core]")
-@click.pass_context
-def run(context: click.Context, /, **options: Any) -> None:
+def run(**options: Any) -> None:
     """Run every policy of an experiment with every seed.
 
     EXPERIMENT is a YAML file with nodes, a workload, policies and seeds. No cluster is needed. The exit code is 1 if a
@@ -77,14 +76,12 @@ def run(context: click.Context, /, **options: Any) -> None:
     help="Kubeconfig of any cluster. [default: $KUBECONFIG, or the data directory's]",
 )
 @click.option("--context", "context_name", default="", metavar="NAME", help="Context in the kubeconfig.")
-@click.pass_context
-def snapshot(context: click.Context, data_dir: Path, out: Path, kubeconfig: Path | None, context_name: str) -> None:
+def snapshot(data_dir: Path, out: Path, kubeconfig: Path | None, context_name: str) -> None:
     """Save a cluster's nodes and pods as the starting state of an experiment.
 
     Only the fields that affect scheduling are saved: no Secrets, environment variables or commands.
     """
-    is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
     from kajitori.app.commands.lab import save_snapshot
 
-    counts = save_snapshot(WhyOptions(data_dir, is_explicit, kubeconfig, context_name, "", ""), out)
+    counts = save_snapshot(select_access(data_dir, kubeconfig, context_name), out)
     click.echo(f"Saved {counts['Node']} nodes and {counts['Pod']} pods. In an experiment, write `snapshot: {out}`.")

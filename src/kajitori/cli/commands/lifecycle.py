@@ -12,9 +12,9 @@ from kajitori.app.flags.controllers import CONTROLLERS_OF_CLUSTER
 from kajitori.app.flags.proxy import PROXY
 from kajitori.app.flags.table import OptionTable, OwnOptions
 from kajitori.cli.help import Command, help_all_option
+from kajitori.cli.options.selection import selection
 from kajitori.cli.options.shared import (
     EXISTING_FILE,
-    cluster_name,
     data_dir_option,
     detach_option,
     from_option,
@@ -71,7 +71,7 @@ def up(**options: Any) -> None:
     given = {name: value for table in _STORED for name, value in table.take(options).items()}
     if options["source"] is not None and given.setdefault("nodes", 0):
         raise click.UsageError("--from: a copy cannot have real nodes; omit --nodes, or use --simulated-nodes")
-    chosen = UpOptions(given=given, name=cluster_name(), **options)
+    chosen = UpOptions(given=given, name=selection().name, **options)
     if HAS_CONTAINERS:
         from kajitori.app.commands.sandboxed import enter_for_up
 

@@ -1,13 +1,13 @@
 """`kajitori why`."""
 
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import click
-from click.core import ParameterSource
 
-from kajitori.app.commands.options import WhyOptions
 from kajitori.cli.help import Command
+from kajitori.cli.options.selection import select_access
 from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options
 from kajitori.cli.output import print_json
 
@@ -52,9 +52,7 @@ _EXAMPLES = (
 @output_option
 @user_kubeconfig_options
 @data_dir_option
-@click.pass_context
 def why(
-    context: click.Context,
     *,
     words: tuple[str, ...],
     files: tuple[Path, ...],
@@ -79,8 +77,7 @@ def why(
     from kajitori.why.arguments import BadArguments, checked_request, connection, kind_and_name
     from kajitori.why.text import render, render_scan
 
-    is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
-    options = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace, may_exec=not no_exec)
+    options = replace(select_access(data_dir, kubeconfig, context_name, user, namespace), may_exec=not no_exec)
     try:
         request = checked_request(
             words,

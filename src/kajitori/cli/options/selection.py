@@ -1,0 +1,83 @@
+"""Selects the cluster on which a command acts, from --name, --data-dir, --kubeconfig and their variables."""
+
+import os
+from dataclasses import dataclass
+from pathlib import Path
+
+import click
+
+from kajitori.app.commands.options import WhyOptions
+from kajitori.cluster.datadir.locations import default_data_dir, named_data_dir, reject_two_defaults
+from kajitori.kit.console import warn
+
+_VARIABLE = "KAJITORI_NAME"
+_CREATING = ("up", "restore")
+"""These commands give a name to a directory if they get both."""
+
+
+@dataclass(slots=True)
+class Selection:
+    """What a command and its parent were given: `kajitori node --name A add` means `node add --name A`."""
+
+    name_option: str | None = None
+    data_dir_option: Path | None = None
+    name: str = ""
+    """The name that applies, from the option or the variable."""
+
+    @property
+    def has_option(self) -> bool:
+        return bool(self.name_option or self.data_dir_option)
+
+    @property
+    def is_explicit(self) -> bool:
+        """Whether the user named the cluster. Then no other one may take its place."""
+        return bool(self.name or self.data_dir_option)
+
+
+def selection() -> Selection:
+    found: Selection = click.get_current_context().meta.setdefault(__name__, Selection())
+    return found
+
+
+def note_name(_context: click.Context, _parameter: click.Parameter, name: str | None) -> None:
+    if name is not None:
+        selection().name_option = name
+
+
+def select_cluster(context: click.Context, parameter: click.Parameter, given: Path | None) -> Path:
+    """The callback of --data-dir. Options come before variables, and two options must agree."""
+    if not context.resilient_parsing:
+        reject_two_defaults()
+    chosen = selection()
+    given = chosen.data_dir_option = given or chosen.data_dir_option
+    name = chosen.name_option if chosen.name_option is not None else os.environ.get(_VARIABLE) or None
+    found = default_data_dir() if name is None else named_data_dir(name)
+    creates = context.command.name in _CREATING
+    if name and given not in (None, found) and (found.exists() or not creates):
+        if chosen.name_option:
+            raise click.UsageError(f"--name {name} means {found}, not {given}: omit --name or --data-dir", context)
+        if creates:
+            raise click.UsageError(
+                f"{_VARIABLE}={name} means {found}, not {given}: unset it, or omit --data-dir", context
+            )
+        if not context.resilient_parsing:
+            warn(f"{_VARIABLE}={name} is ignored, because --data-dir names another cluster")
+        name = None
+    chosen.name = name or ""
+    if os.environ.get(_VARIABLE, name) != name:
+        del os.environ[_VARIABLE]  # the processes of this cluster must not inherit another one's name
+    data_dir: Path = parameter.type.convert(given or found, parameter, context)
+    return data_dir
+
+
+def select_access(
+    data_dir: Path, kubeconfig: Path | None, context_name: str, user: str = "", namespace: str = ""
+) -> WhyOptions:
+    """For commands that work with any cluster. A cluster that the user named comes before $KUBECONFIG."""
+    chosen = selection()
+    if kubeconfig and chosen.has_option and kubeconfig.resolve().parent != data_dir:
+        if chosen.name_option:
+            raise click.UsageError("--name and --kubeconfig each select a cluster: omit one")
+        warn("--data-dir is ignored, because --kubeconfig selects the cluster")
+    is_explicit = chosen.has_option if context_name else chosen.is_explicit
+    return WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace)
