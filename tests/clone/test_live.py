@@ -38,7 +38,7 @@ class OnlyReads:
     def __init__(self, client):
         self._client, self.has_expired = client, False
 
-    async def raw(self, method, path):
+    async def raw(self, method, path, headers=None):
         assert method == "GET"
         return await self._client.raw(method, path)
 

@@ -11,18 +11,18 @@ import os
 import ssl
 import threading
 import time
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping
 from typing import Any
-from urllib.parse import quote, urlencode, urlsplit
+from urllib.parse import urlencode, urlsplit
 
 from kajitori.api.manifests import Manifests, objects_in
+from kajitori.api.resource import Resource
 from kajitori.client.credentials import impersonation_headers
+from kajitori.client.kinds import DISCOVERY, Kind, named, parse_group, to_kind
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.files import private_copy
 from kajitori.kit.system.sockets import is_readable
 
-DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 _KIND_SERVED_WITHIN_S = 10.0
 """The time to wait for a kind whose CRD has just been created."""
 _POLL_INTERVAL_S = 0.02
@@ -39,28 +39,6 @@ class ApiFailure(Exception):
         self.code, self.status = code, status
 
 
-@dataclass(frozen=True, slots=True)
-class Kind:
-    """A kind from discovery. `names` are its singular, plural and short names, in lower case."""
-
-    api_version: str
-    kind: str
-    plural: str
-    namespaced: bool
-    names: frozenset[str]
-    verbs: frozenset[str]
-
-    def is_named(self, word: str) -> bool:
-        """Whether a word like `deploy` or `deployments.apps` means this kind."""
-        wanted, _, group = word.lower().partition(".")
-        return wanted in self.names and (not group or self.api_version.startswith(f"{group}/"))
-
-    def path(self, namespace: str = "", name: str = "") -> str:
-        root = "/api/" if "/" not in self.api_version else "/apis/"
-        within = f"/namespaces/{quote(namespace)}" if self.namespaced and namespace else ""
-        return f"{root}{self.api_version}{within}/{self.plural}" + (f"/{quote(name)}" if name else "")
-
-
 class BlockingClient:
     """Thread-safe: each thread has a separate connection."""
 
@@ -70,7 +48,7 @@ class BlockingClient:
         self._headers = {**impersonation_headers(access), **(headers or {})}
         self._url = urlsplit(access.server)
         self._context = _context_of(access) if self._url.scheme == "https" else None
-        self._kinds: list[Kind] = []
+        self._kinds: list[Resource] = []
         self._connections: dict[tuple[int, int], http.client.HTTPConnection] = {}
         """The connections by process and thread."""
 
@@ -135,20 +113,19 @@ class BlockingClient:
 
     def kinds(self) -> list[Kind]:
         """All kinds, with the server's preferred version first."""
-        found: list[Kind] = []
+        found: list[Resource] = []
         for path in ("/api", "/apis"):
             for group in self.request("GET", path, accept=DISCOVERY)["items"]:
-                found += kinds_of(group)
+                found += parse_group(group)
         self._kinds = found
-        return found
+        return list(map(to_kind, found))
 
     def kind(self, name: str, api_version: str = "") -> Kind:
         """Find a kind by its name, plural or short name, as kubectl does. Raises LookupError."""
         deadline = time.monotonic() + _KIND_SERVED_WITHIN_S
         while True:
-            for kind in self._kinds:
-                if kind.is_named(name) and api_version in ("", kind.api_version):
-                    return kind
+            if found := named(name, (each for each in self._kinds if api_version in ("", each.api_version))):
+                return to_kind(found)
             if time.monotonic() > deadline:
                 raise LookupError(f"the server has no kind {name}{f' in {api_version}' if api_version else ''}")
             if self._kinds:
@@ -186,23 +163,6 @@ class BlockingClient:
         query = urlencode({"fieldManager": manager, "force": "true"})
         applied: dict[str, Any] = self.request("PATCH", f"{path}?{query}", obj, "application/apply-patch+yaml")
         return applied
-
-
-def kinds_of(group: Mapping[str, Any]) -> Iterator[Kind]:
-    name = (group.get("metadata") or {}).get("name", "")
-    for version in group["versions"]:
-        api_version = f"{name}/{version['version']}" if name else version["version"]
-        for resource in version.get("resources") or ():
-            names = (resource["responseKind"]["kind"], resource["resource"], resource.get("singularResource", ""))
-            words = {word.lower() for word in (*names, *resource.get("shortNames", ())) if word}
-            yield Kind(
-                api_version,
-                resource["responseKind"]["kind"],
-                resource["resource"],
-                resource["scope"] == "Namespaced",
-                frozenset(words),
-                frozenset(resource["verbs"]),
-            )
 
 
 def _context_of(access: ClusterAccess) -> ssl.SSLContext:

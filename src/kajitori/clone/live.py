@@ -4,13 +4,12 @@ import asyncio
 from collections.abc import Iterable, Iterator
 from http import HTTPStatus
 
-import orjson
-
 from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.kinds import core, events
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.client.discovery import discover
 from kajitori.client.interface import Client
 from kajitori.clone.kinds import NOT_SERVED, builtin, defined_by
 from kajitori.clone.report import Action
@@ -54,35 +53,16 @@ def _choose(served: Iterable[Resource], custom: set[GroupKind], source: Source) 
 
 
 async def _discover(client: Client, source: Source) -> list[Resource]:
-    """The kinds that can be listed, a group's preferred version first. Servers of every release have these paths."""
-    groups, core_kinds = await asyncio.gather(_document(client, "/apis"), _document(client, "/api/v1"))
-    if groups is None or core_kinds is None:
-        raise CloneError(f"{source.name} does not list its kinds: check it with `kubectl api-resources`")
-    names: list[str] = []
-    for group in groups.get("groups") or ():
-        preferred = group.get("preferredVersion")
-        names += dict.fromkeys(each["groupVersion"] for each in (preferred, *group["versions"]) if each)
-    documents = await asyncio.gather(*(_document(client, f"/apis/{name}") for name in names))
-    found = []
-    for name, document in zip(("v1", *names), (core_kinds, *documents), strict=True):
-        if document is None:
-            source.report.add(Action.LEFT_OUT, _UNREADABLE, name, "unavailable")
-        group, _, version = name.rpartition("/")
-        for entry in (document or {}).get("resources") or ():
-            if "/" not in entry["name"] and "list" in (entry.get("verbs") or ()):
-                found.append(Resource(group=group, version=version, kind=entry["kind"], plural=entry["name"]))
-    return found
-
-
-async def _document(client: Client, path: str) -> Object | None:
-    status, _, body = await client.raw("GET", path)
-    if status == HTTPStatus.UNAUTHORIZED:
-        raise Unauthorized("Unauthorized")
+    """The kinds that can be listed, a group's preferred version first."""
     try:
-        document = orjson.loads(body) if status == HTTPStatus.OK else None
-    except orjson.JSONDecodeError:
-        return None
-    return document if isinstance(document, dict) else None
+        discovery = await discover(client)
+    except Unauthorized:
+        raise
+    except StatusError as error:
+        raise CloneError(f"{source.name} does not list its kinds: check it with `kubectl api-resources`") from error
+    for name in discovery.failed:
+        source.report.add(Action.LEFT_OUT, _UNREADABLE, name, "unavailable")
+    return [each for each in discovery.resources if "list" in each.verbs]
 
 
 async def _read(client: Client, resource: Resource, source: Source) -> None:

@@ -6,18 +6,16 @@ Built-in kinds and those of CustomResourceDefinitions are both found through dis
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any
-
-import orjson
+from collections.abc import Callable, Iterator
 
 from kajitori.api.meta import Object, key_of
 from kajitori.api.registry import BUILTIN, GATED, Registry
 from kajitori.api.resource import Resource
 from kajitori.api.served import served
 from kajitori.client.cache import Cache
+from kajitori.client.discovery import discover
 from kajitori.client.informer import Handler, Informer, call_handlers
-from kajitori.client.interface import Client, Disconnected, WatchEventType
+from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock, within
 
 KindHandler = Callable[[Resource, WatchEventType, Object, Object | None], None]
@@ -31,8 +29,6 @@ Upstream waits as long.
 """
 REPLAYED_AT_ONCE = 250
 """Cached objects that are passed to the handlers before other tasks may run: 150,000 pods take seconds."""
-_AGGREGATED = "APIGroupDiscoveryList"
-_ACCEPTED = f"application/json;g=apidiscovery.k8s.io;v=v2;as={_AGGREGATED},application/json"
 _NEEDED = {"delete", "list", "watch"}
 # Events are many and short-lived, and own nothing.
 _IGNORED = {("", "events"), ("events.k8s.io", "events")}
@@ -91,7 +87,9 @@ class Kinds:
         The first call returns when all kinds have been listed or have proved unavailable; later calls do not wait, so
         that such a kind does not delay the others.
         """
-        found, self.failed = await self._discover()
+        discovery = await discover(self._client)
+        self.failed = discovery.failed
+        found = [self._builtin.by_path(each.group, each.version, each.plural) or each for each in discovery.resources]
         self._by_kind = {(resource.api_version, resource.kind): resource for resource in found}
         self._by_group_kind = {(resource.group, resource.kind): resource for resource in reversed(found)}
         wanted: dict[tuple[str, str], Resource] = {}
@@ -148,61 +146,3 @@ class Kinds:
                 handler(resource, WatchEventType.DELETED, obj, obj)
         if self._builtin.by_path(resource.group, resource.version, resource.plural) is None:
             self._cache.drop([informer])
-
-    async def _discover(self) -> tuple[list[Resource], dict[str, str]]:
-        """The served resources, a group's preferred version first, and the group versions that could not be read.
-
-        This takes two requests if the server has aggregated discovery.
-        """
-        core, groups = await asyncio.gather(self._document("/api"), self._document("/apis"))
-        if groups.get("kind") != _AGGREGATED:
-            return await self._discover_each(groups)
-        found: list[Resource] = []
-        failed: dict[str, str] = {}
-        for group in (*(core.get("items") or ()), *(groups.get("items") or ())):
-            name = group["metadata"].get("name", "")
-            for version in group["versions"]:
-                if version.get("freshness") == "Stale":
-                    api_version = f"{name}/{version['version']}"
-                    failed[api_version] = f"stale GroupVersion discovery: {api_version}"
-                for entry in version.get("resources") or ():
-                    kind = (entry.get("responseKind") or {}).get("kind", "")
-                    scoped, verbs = entry.get("scope") == "Namespaced", entry.get("verbs") or ()
-                    found.append(self._resource(name, version["version"], entry["resource"], kind, scoped, verbs))
-        return found, failed
-
-    async def _discover_each(self, groups: Object) -> tuple[list[Resource], dict[str, str]]:
-        paths = ["/api/v1"]
-        for group in groups.get("groups") or ():
-            versions = [v["groupVersion"] for v in group["versions"]]
-            preferred = (group.get("preferredVersion") or {}).get("groupVersion")
-            paths += [f"/apis/{v}" for v in sorted(versions, key=lambda v: v != preferred)]
-        documents = await asyncio.gather(*(self._document(path) for path in paths), return_exceptions=True)
-        found: list[Resource] = []
-        failed: dict[str, str] = {}
-        for path, document in zip(paths, documents, strict=True):
-            group_version = path.split("/", 2)[2]
-            if isinstance(document, BaseException):
-                if not isinstance(document, Exception):
-                    raise document
-                failed[group_version] = str(document)
-                continue
-            name, _, version = group_version.rpartition("/")
-            for entry in document.get("resources") or ():
-                if "/" not in entry["name"]:
-                    verbs, scoped = entry.get("verbs") or (), entry["namespaced"]
-                    found.append(self._resource(name, version, entry["name"], entry["kind"], scoped, verbs))
-        return found, failed
-
-    def _resource(
-        self, group: str, version: str, plural: str, kind: str, namespaced: bool, verbs: Iterable[str]
-    ) -> Resource:
-        return self._builtin.by_path(group, version, plural) or Resource(
-            group=group, version=version, kind=kind, plural=plural, namespaced=namespaced, verbs=tuple(verbs)
-        )
-
-    async def _document(self, path: str) -> Any:
-        status, _, body = await self._client.raw("GET", path, headers={"accept": _ACCEPTED})
-        if status != 200:
-            raise Disconnected(f"discovery of {path} responded with {status}")
-        return orjson.loads(body)

@@ -3,12 +3,12 @@
 import re
 from dataclasses import replace
 
-from kajitori.api.errors import NotAcceptable
 from kajitori.api.meta import Object, annotations_of, controller_of, uid_of
 from kajitori.api.redaction import redacted
 from kajitori.api.selectors import from_label_selector, from_label_set
 from kajitori.api.well_known import ANNOTATION_REVISION
-from kajitori.client.blocking import DISCOVERY, kinds_of
+from kajitori.client.discovery import served_kinds
+from kajitori.client.kinds import to_kind
 from kajitori.dashboard.capacity import limits_of
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.editing import without_managers
@@ -20,17 +20,19 @@ _SENTENCE_END = re.compile(r"(?<=\.) (?=[A-Z])")
 
 async def kinds(cluster: Cluster, _: Params) -> list[Object]:
     """Every kind that can be listed, in its preferred version."""
-    found: dict[tuple[str, str], Object] = {}
-    for path in ("/api", "/apis"):
-        discovery = await cluster.json(path, DISCOVERY)
-        if "items" not in discovery:
-            raise NotAcceptable("the API server has no aggregated discovery: the dashboard needs v1.30 or newer")
-        for kind in (kind for group in discovery["items"] for kind in kinds_of(group) if "list" in kind.verbs):
-            group = kind.api_version.rpartition("/")[0]
-            names = {"apiVersion": kind.api_version, "group": group, "kind": kind.kind, "plural": kind.plural}
-            about = {"namespaced": kind.namespaced, "names": sorted(kind.names), "verbs": sorted(kind.verbs)}
-            found.setdefault((group, kind.plural), names | about)
-    return list(found.values())
+    return [
+        {
+            "apiVersion": each.api_version,
+            "group": each.group,
+            "kind": each.kind,
+            "plural": each.plural,
+            "namespaced": each.namespaced,
+            "names": sorted(to_kind(each).names),
+            "verbs": sorted(each.verbs),
+        }
+        for each in await served_kinds(cluster.client)
+        if "list" in each.verbs
+    ]
 
 
 async def description(cluster: Cluster, params: Params) -> str:

@@ -2,12 +2,11 @@
 
 from contextlib import suppress
 
-import orjson
-
-from kajitori.api.errors import BadRequest, Forbidden, StatusError
+from kajitori.api.errors import BadRequest, Forbidden
 from kajitori.api.meta import Object
-from kajitori.client.blocking import DISCOVERY, Kind, kinds_of
+from kajitori.client.discovery import discover
 from kajitori.client.interface import Client
+from kajitori.client.kinds import Kind, named, to_kind
 from kajitori.history.reading import changes
 
 _CRDS = "customresourcedefinitions.apiextensions.k8s.io"
@@ -37,16 +36,8 @@ async def find_kind(client: Client, word: str, namespace: str) -> Kind:
 
 
 async def _served(client: Client, word: str) -> Kind | None:
-    for path in ("/api", "/apis"):
-        code, _, body = await client.raw("GET", path, headers={"Accept": DISCOVERY})
-        if code != 200:
-            is_status = body.startswith(b"{")
-            raise StatusError.from_status(orjson.loads(body) if is_status else {"message": f"GET {path}: {code}"})
-        for group in orjson.loads(body).get("items") or ():
-            for kind in kinds_of(group):
-                if kind.is_named(word):
-                    return kind
-    return None
+    found = named(word, (await discover(client)).resources)
+    return to_kind(found) if found else None
 
 
 async def _of_deleted_crd(client: Client, word: str) -> Kind | None:

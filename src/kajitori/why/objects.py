@@ -7,13 +7,14 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
+from kajitori.client.kinds import named
 from kajitori.kit.clock import Clock
 from kajitori.why.changes import add_changes, last_change
 from kajitori.why.examination import Examination
 from kajitori.why.explanation import STATES, Explanation, Ref, State, WhyError
 from kajitori.why.facts.names import elsewhere, listed, similar_object
 from kajitori.why.facts.scheduling import decision_of
-from kajitori.why.kinds import WORKLOADS, is_a, named
+from kajitori.why.kinds import WORKLOADS, is_a
 from kajitori.why.related import fronts
 from kajitori.why.scan import examine_all
 from kajitori.why.view import View

@@ -10,10 +10,11 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_set
+from kajitori.client.discovery import served_kinds
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.why.exec_stream import Upgrade
-from kajitori.why.kinds import WORKLOADS, served_kinds
+from kajitori.why.kinds import WORKLOADS
 from kajitori.why.reader import Reader, last_seen
 
 T = TypeVar("T")

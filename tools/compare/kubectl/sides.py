@@ -16,13 +16,13 @@ from unittest import mock
 from kajitori.apiserver import wiring
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.local_client import ServerWire
+from kajitori.client.discovery import served_kinds
 from kajitori.client.wire import WireResponse
 from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.kit.http_parser import encode_head, read_request_head
 from kajitori.learn.shell.call import Output
 from kajitori.learn.shell.session import Exit, Shell
 from kajitori.testing.simulated import SimulatedCluster, simulated_cluster
-from kajitori.why.kinds import served_kinds
 
 STEP_S = 10
 """The virtual time between two commands. A watch lets most of it pass, and then ends."""

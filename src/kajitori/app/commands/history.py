@@ -13,7 +13,8 @@ from kajitori.api.kinds import journal
 from kajitori.api.redaction import redacted
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.commands.options import WhyOptions
-from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
+from kajitori.client.blocking import ApiFailure, BlockingClient
+from kajitori.client.kinds import Kind
 from kajitori.client.kubeconfig import KubeconfigError
 from kajitori.cluster.reports import ObjectChange
 from kajitori.history.kinds import kind_of_crd, resource_of

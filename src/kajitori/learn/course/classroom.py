@@ -14,13 +14,13 @@ from kajitori.api.objects.ingresses import CONTROLLER
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.well_known import ANNOTATION_DEFAULT_INGRESS_CLASS
 from kajitori.api.yaml_documents import editable_yaml, load_yaml
+from kajitori.client.discovery import served_kinds
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 from kajitori.learn.course.checks import CACHED, ETCD_PATH, etcd_members
 from kajitori.learn.course.lesson import Lesson
 from kajitori.sim import behaviour
 from kajitori.sim.node import FAILURE
-from kajitori.why.kinds import served_kinds
 
 LABEL = "kajitori.dev/lesson"
 """Marks what a lesson has created outside its namespace, and the namespace itself."""

@@ -4,9 +4,9 @@ from functools import partial
 
 from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, name_of
+from kajitori.client.kinds import named
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import listed
-from kajitori.why.kinds import named
 from kajitori.why.repairs import patch
 from kajitori.why.view import View
 

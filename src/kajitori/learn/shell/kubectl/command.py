@@ -14,6 +14,8 @@ from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.values.go_durations import duration_ns
 from kajitori.api.values.go_text import quoted
+from kajitori.client.discovery import discover
+from kajitori.client.kinds import named
 from kajitori.client.verbs import error_of
 from kajitori.client.wire import WireResponse, lines, read_all
 from kajitori.kit.clock import within
@@ -21,7 +23,6 @@ from kajitori.learn.shell.call import Call
 from kajitori.learn.shell.flags import Flags
 from kajitori.learn.shell.kubectl.errors import Error, unavailable
 from kajitori.learn.shell.kubectl.printing import Printer, printer_for
-from kajitori.why.kinds import named, served_versions
 
 STRATEGIC, MERGE = "application/strategic-merge-patch+json", "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
@@ -184,7 +185,7 @@ class Kubectl:
     async def kinds(self, *, fresh: bool = False) -> list[Resource]:
         context = self.call.context
         if fresh or "kinds" not in context.cache:
-            context.cache["kinds"] = await served_versions(context.client)
+            context.cache["kinds"] = (await discover(context.client)).resources
         kinds: list[Resource] = context.cache["kinds"]
         return kinds
 

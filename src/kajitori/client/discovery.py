@@ -1,0 +1,80 @@
+"""Asks an API server for its kinds: in two requests if it has aggregated discovery, else in one per group version."""
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass, field
+from http import HTTPStatus
+
+import orjson
+
+from kajitori.api.errors import StatusError
+from kajitori.api.meta import Object
+from kajitori.api.resource import Resource
+from kajitori.client.interface import Client, Disconnected
+from kajitori.client.kinds import AGGREGATED, DISCOVERY, parse_group, parse_resource_list
+from kajitori.client.verbs import error_of
+from kajitori.client.wire import WireResponse
+
+
+@dataclass(frozen=True, slots=True)
+class Discovery:
+    """What a server serves."""
+
+    resources: list[Resource] = field(default_factory=list)
+    """Each kind in all its versions, the preferred one first."""
+    failed: dict[str, str] = field(default_factory=dict)
+    """The group versions that could not be read, each with the reason."""
+
+    def preferred(self) -> list[Resource]:
+        """Each kind in its preferred version."""
+        found: dict[str, Resource] = {}
+        for resource in self.resources:
+            found.setdefault(resource.qualified_name, resource)
+        return list(found.values())
+
+
+async def discover(client: Client) -> Discovery:
+    """Raises StatusError or Disconnected if not even the groups can be read."""
+    core, groups = await asyncio.gather(_read(client, "/api"), _read(client, "/apis"))
+    if groups.get("kind") != AGGREGATED:
+        return await _discover_each(client, groups)
+    found = Discovery()
+    for group in (*(core.get("items") or ()), *(groups.get("items") or ())):
+        found.resources.extend(parse_group(group))
+        for version in group.get("versions") or ():
+            if version.get("freshness") == "Stale":
+                api_version = f"{group['metadata'].get('name', '')}/{version['version']}"
+                found.failed[api_version] = f"stale GroupVersion discovery: {api_version}"
+    return found
+
+
+async def served_kinds(client: Client) -> list[Resource]:
+    """Each kind in its preferred version, without those of unavailable groups."""
+    return (await discover(client)).preferred()
+
+
+async def _discover_each(client: Client, groups: Object) -> Discovery:
+    paths = {"v1": "/api/v1"}
+    for group in groups.get("groups") or ():
+        for version in filter(None, (group.get("preferredVersion"), *group["versions"])):
+            paths[version["groupVersion"]] = f"/apis/{version['groupVersion']}"
+    documents = await asyncio.gather(*(_read(client, path) for path in paths.values()), return_exceptions=True)
+    found = Discovery()
+    for api_version, document in zip(paths, documents, strict=True):
+        if isinstance(document, StatusError | Disconnected):
+            found.failed[api_version] = str(document)
+        elif isinstance(document, BaseException):
+            raise document
+        else:
+            found.resources.extend(parse_resource_list(api_version, document))
+    return found
+
+
+async def _read(client: Client, path: str) -> Object:
+    status, headers, body = await client.raw("GET", path, headers={"Accept": f"{DISCOVERY},application/json"})
+    if status != HTTPStatus.OK:
+        raise error_of(WireResponse(status, headers, body))
+    with suppress(orjson.JSONDecodeError):
+        if isinstance(document := orjson.loads(body), dict):
+            return document
+    raise Disconnected(f"the response to GET {path} is not a discovery document")
