@@ -7,13 +7,16 @@ from kajitori.dashboard import capacity, components, editing, etcd, findings, jo
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params
 from kajitori.why.connections import explain_connection
+from kajitori.why.translations import add_translations
 from kajitori.why.urls import explain_url
 
 Call = Callable[[Cluster, Params], Awaitable[object]]
 
 
 async def _why_url(cluster: Cluster, params: Params) -> Object:
-    return (await explain_url(cluster.client, params.text("url"), params.segment("namespace"))).document()
+    return add_translations(
+        (await explain_url(cluster.client, params.text("url"), params.segment("namespace"))).document()
+    )
 
 
 async def _why_connection(cluster: Cluster, params: Params) -> Object:
@@ -23,7 +26,9 @@ async def _why_connection(cluster: Cluster, params: Params) -> Object:
         return named.segment("namespace", required=True), named.segment("pod", required=True)
 
     port, protocol = params.text("port"), params.text("protocol")
-    return (await explain_connection(cluster.client, pod("from"), pod("to"), port, protocol)).document()
+    return add_translations(
+        (await explain_connection(cluster.client, pod("from"), pod("to"), port, protocol)).document()
+    )
 
 
 READS: Mapping[str, Call] = {

@@ -6,17 +6,20 @@ from kajitori.dashboard.params import Params
 from kajitori.why.examination import Examination
 from kajitori.why.objects import explain_object, resource_named
 from kajitori.why.scan import scan
+from kajitori.why.translations import add_translations
 from kajitori.why.view import Unreadable, View
 
 
 async def of_object(cluster: Cluster, params: Params) -> Object:
     name, namespace = params.segment("name", required=True), params.segment("namespace")
-    return (await explain_object(_view(cluster, params), params.text("kind"), name, namespace)).document()
+    return add_translations(
+        (await explain_object(_view(cluster, params), params.text("kind"), name, namespace)).document()
+    )
 
 
 async def of_namespace(cluster: Cluster, params: Params) -> Object:
     """Without a namespace, those of the whole cluster."""
-    return (await scan(_view(cluster, params), params.segment("namespace"))).document()
+    return add_translations((await scan(_view(cluster, params), params.segment("namespace"))).document())
 
 
 async def broken(cluster: Cluster, params: Params) -> list[str]:

@@ -7,7 +7,8 @@ from typing import Literal
 from kajitori.api.meta import Object
 from kajitori.kit.terminal import printable
 from kajitori.why.explanation import Cause
-from kajitori.why.text import cause_lines
+from kajitori.why.text import cause_lines, label_line, note_lines
+from kajitori.why.translations import translate_sentence
 
 State = Literal["ok", "broken", "unknown"]
 
@@ -55,17 +56,17 @@ class Chain:
         details = {"hops": hops, "notes": self.notes, "causes": [each.document() for each in self.causes]}
         return {"subject": self.subject, "ok": self.ok, "summary": self.summary, **details}
 
-    def text(self) -> str:
-        return "\n".join(map(printable, self._lines()))
+    def text(self, language: str = "en") -> str:
+        return "\n".join(map(printable, self._lines(language)))
 
-    def _lines(self) -> Iterator[str]:
+    def _lines(self, language: str) -> Iterator[str]:
         yield from (f"{self.subject} {self.summary}.", "")
         for hop in self.hops:
             yield f"  {hop.state:8}{hop.subject}: {hop.message}"
             if hop.fix:
-                yield f"  {'':8}Fix: {hop.fix}"
+                yield f"  {'':8}{label_line('Fix', translate_sentence(hop.fix, language), language)}"
         for cause in self.causes:
-            yield from ("", *(f"  {line}" for line in cause_lines(cause)))
+            yield from ("", *(f"  {line}" for line in cause_lines(cause, language)))
         if self.notes:
             yield ""
-        yield from (f"  Note: {note}." for note in self.notes)
+        yield from (f"  {line}" for line in note_lines(self.notes, language))

@@ -93,9 +93,13 @@ class Cause:
     state: State = "broken"
     is_symptom: bool = False
     change: Change | None = None
+    risk: str = ""
+    """The harm that the fix could do, which is why it has no command."""
+    owner: str = ""
+    """What manages the object, such as a Helm release, and the fields to change there."""
 
     def document(self) -> Object:
-        texts = ("category", "reason", "message", "fix", "check", "case", "command", "state")
+        texts = ("category", "reason", "message", "fix", "check", "case", "command", "state", "risk", "owner")
         return {name: getattr(self, name) for name in texts} | {
             "parameters": dict(self.parameters),
             "evidence": [each._asdict() for each in self.evidence],

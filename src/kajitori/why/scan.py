@@ -56,6 +56,15 @@ class Scan:
         states = [each.cause.state for each in (*self.findings, *self.progressing)]
         return max([*states, "healthy" if self.is_complete else "unknown"], key=STATES.index)
 
+    @property
+    def summary(self) -> str:
+        where = f"the namespace {self.namespace}" if self.namespace else "the cluster"
+        if count := len(self.findings):
+            return f"{count} finding{'s' if count > 1 else ''} in {where}."
+        return (
+            f"No findings in {where}." if self.is_complete else f"The state of {where} is unknown: not all was checked."
+        )
+
     def document(self) -> Object:
         groups = {name: [each.document() for each in getattr(self, name)] for name in ("findings", "progressing")}
         return {"namespace": self.namespace, "ok": self.ok, "state": self.state, **groups, "notes": self.notes}

@@ -9,6 +9,7 @@ from kajitori.kit.tables import aligned
 from kajitori.kit.terminal import printable
 from kajitori.why.explanation import Cause, Explanation, Ref
 from kajitori.why.facts.names import listed
+from kajitori.why.translations import translate_finding, translate_sentence
 
 if TYPE_CHECKING:
     from kajitori.why.scan import Scan
@@ -16,67 +17,71 @@ if TYPE_CHECKING:
 _GROUPS_MAX, _NOTES_MAX, _QUOTED_MAX, _VALUE_MAX = 50, 20, 10, 100
 
 
-def render(explanation: Explanation) -> str:
-    return "\n".join(map(printable, _lines(explanation)))
+def render(explanation: Explanation, language: str = "en") -> str:
+    return "\n".join(map(printable, _lines(explanation, language)))
 
 
-def _lines(found: Explanation) -> Iterator[str]:
+def _lines(found: Explanation, language: str) -> Iterator[str]:
     similar = f" (and {found.similar} more in the same state)" if found.similar else ""
-    yield f"{Ref('', found.kind, found.namespace, found.name)} {found.summary}{similar}."
+    yield f"{Ref('', found.kind, found.namespace, found.name)} {translate_sentence(found.summary, language)}{similar}."
     sections = [
         list(_placement(found.fit)) if found.fit else [],
-        [line for cause in found.causes for line in cause_lines(cause)],
+        [line for cause in found.causes for line in cause_lines(cause, language)],
     ]
     if found.decision:
         sections += [list(_rejections(found.decision)), list(_misses(found.decision)), list(_scores(found.decision))]
-    sections.append([f"Note: {note}." for note in found.notes])
-    sections += [list(_lines(child)) for child in found.children]
+    sections.append(note_lines(found.notes, language))
+    sections += [list(_lines(child, language)) for child in found.children]
     for section in filter(None, sections):
         yield ""
         yield from (f"  {line}" for line in section)
 
 
-def render_scan(scan: "Scan") -> str:
-    return "\n".join(map(printable, _scan_lines(scan)))
+def render_scan(scan: "Scan", language: str = "en") -> str:
+    return "\n".join(map(printable, _scan_lines(scan, language)))
 
 
-def _scan_lines(scan: "Scan") -> Iterator[str]:
-    where, count = f"the namespace {scan.namespace}" if scan.namespace else "the cluster", len(scan.findings)
-    if count:
-        yield f"{count} finding{'s' if count > 1 else ''} in {where}."
-    else:
-        yield (
-            f"No findings in {where}." if scan.is_complete else f"The state of {where} is unknown: not all was checked."
-        )
+def _scan_lines(scan: "Scan", language: str) -> Iterator[str]:
+    yield translate_sentence(scan.summary, language)
     for group in scan.findings[:_GROUPS_MAX]:
         pods = sum(group.pods.values())
+        affected = listed(group.affected) + (f" ({pods} pod{'s' if pods > 1 else ''})" if pods else "")
         yield from ("", f"{group.cause.root} [{group.cause.check}]")
-        yield f"  Affects: {listed(group.affected)}" + (f" ({pods} pod{'s' if pods > 1 else ''})" if pods else "")
-        yield from (f"  {line}" for line in cause_lines(group.cause))
-    rest = [f"... and {count - _GROUPS_MAX} more findings: see -o json."] if count > _GROUPS_MAX else []
-    rest += [f"In progress: {each.cause.root}: {each.cause.message}" for each in scan.progressing[:_NOTES_MAX]]
-    rest += [f"Note: {note}." for note in scan.notes[:_NOTES_MAX]]
+        yield f"  {label_line('Affects', affected, language)}"
+        yield from (f"  {line}" for line in cause_lines(group.cause, language))
+    left_out = len(scan.findings) - _GROUPS_MAX
+    rest = [f"... and {left_out} more findings: see -o json."] if left_out > 0 else []
+    for group in scan.progressing[:_NOTES_MAX]:
+        message = translate_finding(group.cause.document(), language)["message"]
+        rest.append(label_line("In progress", f"{group.cause.root}: {message}", language))
+    rest += note_lines(scan.notes[:_NOTES_MAX], language)
     yield from ("", *rest) if rest else ()
 
 
-def cause_lines(cause: Cause) -> Iterator[str]:
+def label_line(label: str, text: str, language: str) -> str:
+    return f"{translate_sentence(label, language)}: {text}"
+
+
+def note_lines(notes: Sequence[str], language: str) -> list[str]:
+    return [label_line("Note", f"{note}.", language) for note in notes]
+
+
+def cause_lines(cause: Cause, language: str = "en") -> Iterator[str]:
     """Every quoted line has a prefix, so that none can pass for a fix."""
-    label = "Possible cause" if cause.state == "unknown" else "Cause"
-    yield f"{label} ({cause.category}, {cause.reason}): {cause.message}"
+    texts = translate_finding(cause.document(), language)
+    label = translate_sentence("Possible cause" if cause.state == "unknown" else "Cause", language)
+    yield f"{label} ({cause.category}, {cause.reason}): {texts['message']}"
     for each in cause.evidence:
         yield f"  {each.source}:"
         yield from (f"  | {line}" for line in each.text.splitlines()[:_QUOTED_MAX])
     if change := cause.change:
-        yield f"Changed: {change.user} {change.type} {change.object} at {change.time}"
+        yield label_line("Changed", f"{change.user} {change.type} {change.object} at {change.time}", language)
         for field in change.fields:
             old, new = (json.dumps(field[side])[:_VALUE_MAX] if side in field else "none" for side in ("old", "new"))
             yield f"  {field['path']}: {old} -> {new}"
-    if cause.fix:
-        yield f"Fix: {cause.fix}"
-    if cause.command:
-        yield f"Run: {cause.command}"
-    elif change and change.undo:
-        yield f"Undo: {change.undo}"
+    undo = change.undo if change and not cause.command else ""
+    advice = {"Fix": texts["fix"], "Risk": texts["risk"], "Owner": texts["owner"], "Run": cause.command, "Undo": undo}
+    yield from (label_line(label, text, language) for label, text in advice.items() if text)
 
 
 def _placement(fit: Object) -> Iterator[str]:

@@ -132,11 +132,18 @@ export interface PrecedingChange {
   fields: { path: string }[];
 }
 
-export interface Cause {
-  category: string;
-  reason: string;
+/** A text without a translation is the same as in English. */
+export interface FindingTexts {
   message: string;
   fix: string;
+  risk: string;
+  owner: string;
+}
+
+export interface Cause extends FindingTexts {
+  ja: FindingTexts;
+  category: string;
+  reason: string;
   check: string;
   case: string;
   parameters: Record<string, string>;
@@ -180,6 +187,7 @@ export interface Chain {
     reason: string;
     message: string;
     fix: string;
+    ja: FindingTexts;
   }[];
 }
 

@@ -1,11 +1,8 @@
 /** One finding of `kajitori why`: the cause, its evidence, the write before it, and the fix. */
-import { signal } from "@preact/signals";
 import type { Cause, PrecedingChange } from "../api/types";
-import { language } from "../lib/preferences";
 import { clockTime, t } from "../lib/text";
 import { ShellLine } from "../ui/controls";
 import { Scroller } from "../ui/layout";
-import { adviceInJapanese } from "./advice";
 
 const CATEGORIES: Record<string, string> = {
   scheduling: "スケジューリング",
@@ -24,22 +21,8 @@ const CATEGORIES: Record<string, string> = {
   deletion: "削除",
 };
 
-/** A message and a fix for each `check/case`, loaded on first use. An empty fix is composed at run time. */
-const japanese = signal<Record<string, string[]> | null>(null);
-
-function inJapanese({ check, case: name, parameters }: Cause): string[] {
-  if (language.value !== "ja") return [];
-  if (!japanese.value) {
-    void import("./findings.ja.json").then((texts) => {
-      japanese.value = texts.default;
-    });
-  }
-  const texts = japanese.value?.[`${check}/${name}`] ?? [];
-  return texts.map((text) => text.replace(/\{(\w+)\}/g, (_, key) => parameters[key] ?? ""));
-}
-
 export function Finding({ cause }: { cause: Cause }) {
-  const [message, fix] = inJapanese(cause);
+  const message = t("", cause.ja.message === cause.message ? "" : cause.ja.message);
   return (
     <div class={`cause ${cause.state}`}>
       <p>
@@ -61,7 +44,9 @@ export function Finding({ cause }: { cause: Cause }) {
         </figure>
       ))}
       {cause.change && <Preceding change={cause.change} />}
-      {cause.fix && <Fix text={cause.fix} japanese={fix} />}
+      <Advice label={t("Fix", "対処")} text={cause.fix} japanese={cause.ja.fix} />
+      <Advice label={t("Risk", "リスク")} text={cause.risk} japanese={cause.ja.risk} />
+      <Advice label={t("Owner", "管理元")} text={cause.owner} japanese={cause.ja.owner} />
       {cause.command && (
         <details>
           <summary>{t("The command for this fix", "対処のコマンド")}</summary>
@@ -84,14 +69,14 @@ function Preceding({ change: { object, type, time, user, fields } }: { change: P
   );
 }
 
-export function Fix({ text, japanese }: { text: string; japanese?: string }) {
+export function Advice({ label, text, japanese }: { label: string; text: string; japanese: string }) {
   if (!text) return null;
-  const translated = japanese || adviceInJapanese(text);
+  const shown = t(text, japanese);
   return (
     <p class="fix">
-      <strong>{t("Fix", "対処")}</strong>
-      <span lang={translated ? "ja" : "en"}>
-        {(translated || text).split("`").map((piece, place) => (place % 2 ? <code key={piece}>{piece}</code> : piece))}
+      <strong>{label}</strong>
+      <span lang={shown === text ? "en" : "ja"}>
+        {shown.split("`").map((piece, place) => (place % 2 ? <code key={piece}>{piece}</code> : piece))}
       </span>
     </p>
   );

@@ -7,7 +7,7 @@ import type { Chain } from "../../api/types";
 import { type Loaded, useCall } from "../../api/use-call";
 import { here, navigate, param } from "../../lib/router";
 import { t } from "../../lib/text";
-import { Fix } from "../../parts/cause";
+import { Advice } from "../../parts/cause";
 import { ObjectLink } from "../../parts/object-link";
 import { Reason } from "../../parts/reasons";
 import { HealthBadge } from "../../ui/health";
@@ -148,7 +148,7 @@ function Hops({ result }: { result: Loaded<Chain> }) {
                   {states[hop.state]}
                 </p>
                 <Reason reason={hop.reason} message={hop.message} />
-                <Fix text={hop.fix} />
+                <Advice label={t("Fix", "対処")} text={hop.fix} japanese={hop.ja.fix} />
               </li>
             ))}
           </ol>

@@ -1,24 +1,22 @@
 """The Japanese texts of findings fit the checks of `kajitori why`, and the fixes that are composed at run time."""
 
 import ast
-import json
 import re
 
 from kajitori.why.check import all_checks
+from kajitori.why.explanation import Cause
+from kajitori.why.text import cause_lines
+from kajitori.why.translations import add_translations, read_table, translate_sentence
 from tools.harness.cluster import ROOT
 
 PARAMETER = re.compile(r"\{(\w+)\}")
 SOURCE = ROOT / "src/kajitori"
 
 
-def texts(name):
-    return json.loads((ROOT / f"web/src/parts/{name}.ja.json").read_text(encoding="utf-8"))
-
-
-def test_each_case_has_a_japanese_text_that_uses_only_its_parameters():
+def test_each_japanese_text_belongs_to_a_case_and_uses_only_its_parameters():
     cases = {f"{check.id}/{name}": text for check in all_checks() for name, text in check.cases.items()}
-    assert texts("findings").keys() == cases.keys()
-    for name, (message, fix) in texts("findings").items():
+    for name, (message, fix) in read_table("findings", "ja").items():
+        assert name in cases, f"remove {name} from why/translations/findings.ja.json"
         english = cases[name]
         assert set(PARAMETER.findall(message + fix)) <= set(PARAMETER.findall(english.message + english.fix)), name
         assert bool(fix) == bool(PARAMETER.sub("", english.fix)), name
@@ -42,7 +40,28 @@ def test_each_composed_fix_has_a_japanese_text():
     ]
     verbs = "add|allow|change|check|choose|correct|create|escape|fix|free|install|keep|make|move|name|provide|raise"
     imperative = re.compile(rf"({verbs}|remove|repair|request|run|see|set|tolerate|uncordon|upgrade|use|wait) \S")
-    known = [re.compile(".*".join(map(re.escape, PARAMETER.split(each)[::2]))) for each in texts("advice")]
+    known = [
+        re.compile(".*".join(map(re.escape, PARAMETER.split(each)[::2]))) for each in read_table("sentences", "ja")
+    ]
     fixes = [each for file in files for each in sentences(file) if imperative.match(each)]
     assert len(fixes) > 60
-    assert [each for each in fixes if not any(pattern.fullmatch(each) for pattern in known)] == []
+    missing = [each for each in fixes if not any(pattern.fullmatch(each) for pattern in known)]
+    assert not missing, "add these to why/translations/sentences.ja.json"
+
+
+def test_a_case_without_a_translation_stays_in_english():
+    cause = Cause("node", "Hot", "it is hot", "cool it", "new-check", "hot")
+    assert list(cause_lines(cause, "ja")) == ["原因 (node, Hot): it is hot", "対処: cool it"]
+    assert list(cause_lines(cause, "fr")) == list(cause_lines(cause))
+
+
+def test_a_translation_has_the_parameters_and_no_fix_that_was_left_out():
+    cause = Cause("node", "", "it is gone", "", "node-down", "absent", {"node": "{n1}"})
+    (child,) = add_translations({"children": [{"causes": [cause.document()]}]})["children"]
+    assert "{n1}" in child["causes"][0]["ja"]["message"]
+    assert child["causes"][0]["ja"]["fix"] == ""
+
+
+def test_a_fix_of_several_steps_is_translated_whole_or_not_at_all():
+    assert translate_sentence("to fit on a, add a node", "ja") == "aに配置するには、ノードを追加してください。"
+    assert translate_sentence("add a node; and hope", "ja") == "add a node; and hope"

@@ -1,0 +1,70 @@
+"""The texts of findings in other languages. A text without a translation stays in English.
+
+`findings.LANGUAGE.json` has a message and a fix for each `check/case`. `sentences.LANGUAGE.json` has the texts that are
+composed at run time, by their English form, in which `{0}` to `{9}` stand for any text. The first match applies.
+"""
+
+import json
+import re
+from collections.abc import Mapping
+from functools import cache
+from importlib.resources import files
+from typing import Any
+
+from kajitori.api.meta import Object
+
+LANGUAGES = ("ja",)
+_PLACEHOLDER = re.compile(r"\{(\w+)\}")
+_STEPS = re.compile(r"(to fit on \S+, |; and )")
+
+
+def translate_sentence(text: str, language: str) -> str:
+    """A fix of several steps is translated only if all of them are known."""
+    steps = [_translate_step(each, language) for each in _STEPS.split(text) if each]
+    return "".join(steps) if all(steps) else text
+
+
+def translate_finding(finding: Object, language: str) -> dict[str, str]:
+    """The `message`, `fix`, `risk` and `owner` of the document of a cause or a hop."""
+    texts = {name: translate_sentence(finding.get(name, ""), language) for name in ("fix", "risk", "owner")}
+    message, fix = read_table("findings", language).get(f"{finding.get('check')}/{finding.get('case')}", ("", ""))
+    texts["message"] = _fill(message, finding["parameters"]) if message else finding["message"]
+    if fix and finding["fix"]:
+        texts["fix"] = _fill(fix, finding["parameters"])
+    return texts
+
+
+def add_translations(document: Object) -> Object:
+    """Gives each cause and hop of a result a field for each language."""
+    for name in ("causes", "findings", "progressing", "hops"):
+        for finding in document.get(name, ()):
+            finding |= {language: translate_finding(finding, language) for language in LANGUAGES}
+    for child in document.get("children", ()):
+        add_translations(child)
+    return document
+
+
+@cache
+def read_table(name: str, language: str) -> Mapping[str, Any]:
+    if language not in LANGUAGES:
+        return {}
+    return dict(json.loads((files(__name__) / f"{name}.{language}.json").read_bytes()))
+
+
+def _translate_step(text: str, language: str) -> str:
+    for english, translation in _compile_sentences(language):
+        if match := english.fullmatch(text):
+            return _fill(translation, {str(number): each for number, each in enumerate(match.groups())})
+    return ""
+
+
+@cache
+def _compile_sentences(language: str) -> list[tuple[re.Pattern[str], str]]:
+    return [
+        (re.compile("(.*?)".join(map(re.escape, _PLACEHOLDER.split(english)[::2]))), translation)
+        for english, translation in read_table("sentences", language).items()
+    ]
+
+
+def _fill(text: str, values: Mapping[str, str]) -> str:
+    return _PLACEHOLDER.sub(lambda match: values.get(match[1], ""), text)
