@@ -2,9 +2,11 @@
 
 import logging
 import logging.handlers
+import os
 import sys
 import time
 from pathlib import Path
+from typing import BinaryIO
 
 FILE_BYTES_MAX = 8 << 20
 """A log file is moved aside at this size; one older file is kept."""
@@ -24,6 +26,26 @@ def bounded_file(file: Path) -> logging.Handler:
     handler = logging.handlers.RotatingFileHandler(file, maxBytes=FILE_BYTES_MAX, backupCount=1, encoding="utf-8")
     handler.setFormatter(_Formatter())
     return handler
+
+
+def open_output(file: Path) -> BinaryIO:
+    """An emptied file for the output of a child process, which `rotate_in_place` can rotate."""
+    file.write_bytes(b"")
+    return file.open("ab")
+
+
+def rotate_in_place(file: Path) -> None:
+    """Empty a large file that another process appends to, and keep its end as `NAME.1`. Raises OSError."""
+    if file.stat().st_size <= FILE_BYTES_MAX:
+        return
+    with file.open("r+b") as log:
+        log.seek(-FILE_BYTES_MAX, os.SEEK_END)
+        log.readline()
+        kept = log.read()
+        log.truncate(0)  # first, so that it also works on a full disk
+    older = file.with_name(f"{file.name}.1")
+    older.touch(mode=file.stat().st_mode & 0o777)
+    older.write_bytes(kept)
 
 
 def configure(level: int = logging.INFO, file: Path | None = None) -> None:

@@ -32,6 +32,7 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family
 from kajitori.kit.link import Link
+from kajitori.kit.log import open_output
 from kajitori.kit.shared_numbers import SharedNumbers
 from kajitori.storage.replica_host import ReplicaHost
 
@@ -137,7 +138,7 @@ class Pool:
             self._processes[number] = subprocess.Popen(
                 command_of(Component("apiserver", ("apiserver",)), self._layout),
                 stdin=subprocess.DEVNULL,
-                stderr=theirs.enter_context(self._errors(number).open("wb")),
+                stderr=theirs.enter_context(open_output(self._errors(number))),
                 pass_fds=[each for each in (worker.memory, far_calls, far_connections, far_store) if each is not None],
                 env={name: value for name, value in os.environ.items() if name != NOTIFY} | worker.environment(),
                 start_new_session=True,

@@ -13,6 +13,7 @@ from kajitori.cluster.sandbox.control import connect
 from kajitori.cluster.sandbox.requirements import reject_missing
 from kajitori.kit.errors import CommandError
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.log import open_output
 
 LIMIT_S = 120.0
 _POLL_S = 0.02
@@ -65,7 +66,7 @@ def _start(layout: Layout, clusters: Path, lock: int, owner: int) -> None:
     ]
     environment = os.environ | {"PATH": f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"}
     reader, writer = os.pipe()
-    with files.log.open("wb") as log, os.fdopen(reader, "rb") as output:
+    with open_output(files.log) as log, os.fdopen(reader, "rb") as output:
         try:  # the shell leaves no child behind that this process would have to reap
             detached = ("sh", "-c", 'exec 3<&0; "$@" <&3 3<&- &', "sh", *command)
             subprocess.run(detached, stdin=lock, stdout=writer, stderr=log, env=environment, start_new_session=True)

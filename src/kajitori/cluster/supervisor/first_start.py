@@ -15,6 +15,7 @@ from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.supervisor.forking import Launch, can_fork, fork_command
 from kajitori.kit import shortcuts
+from kajitori.kit.log import open_output
 from kajitori.kit.system.children import Process
 from kajitori.kit.system.resources import cores
 from kajitori.kit.system.support import FORKS
@@ -64,7 +65,7 @@ def import_shared() -> None:
 def start_component(name: str, command: Sequence[str], layout: Layout, launch: Launch) -> Started:
     """Raises OSError."""
     layout.logs.mkdir(parents=True, exist_ok=True)
-    with layout.errors(name).open("wb") as errors:
+    with open_output(layout.errors(name)) as errors:
         reader, writer = os.pipe()
         try:
             process = launch(command, errors.fileno(), writer)

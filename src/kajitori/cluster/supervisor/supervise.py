@@ -26,6 +26,7 @@ from kajitori.cluster.host.processes import (
 )
 from kajitori.cluster.supervisor.first_start import Started, fork_components, start_component
 from kajitori.cluster.supervisor.forking import Child, execute_command
+from kajitori.cluster.supervisor.log_rotation import keep_outputs_small
 from kajitori.cluster.supervisor.progress import Event, Reporter
 from kajitori.cluster.supervisor.renewal_schedule import RenewalScheduler, renew_in_process
 from kajitori.kit.backoff import Backoff
@@ -147,6 +148,7 @@ class Supervisor:
         """Run the components; returns when all have ended after `stop`."""
         limit = asyncio.get_running_loop().call_later(self._limits.ready_within_s, self._check_ready)
         renewing = asyncio.ensure_future(self.certificates.run())
+        rotating = asyncio.ensure_future(keep_outputs_small(self._layout))
         try:
             for component in self._components:
                 self._begin(component)
@@ -155,8 +157,9 @@ class Supervisor:
                 raise self._fault
         finally:
             limit.cancel()
+            rotating.cancel()
             renewing.cancel()
-            await asyncio.wait({renewing})
+            await asyncio.wait({rotating, renewing})
 
     async def _restart(self, name: str) -> None:
         """End a component, which is then started again, and give it time: components must not all be away at once."""

@@ -232,7 +232,7 @@ class Envoy:
         quiet = "http:critical,config:error"
         command += ["--disable-hot-restart", "--log-level", "warning", "--component-log-level", quiet]
         (directory / LOG_FILE).unlink(missing_ok=True)  # an Envoy that still runs has it open
-        with (directory / LOG_FILE).open("wb") as log:
+        with (directory / LOG_FILE).open("ab") as log:
             self._child = subprocess.Popen(
                 command, cwd=directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
             )
