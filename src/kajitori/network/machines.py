@@ -5,8 +5,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from ipaddress import ip_address, ip_network
 
-from kajitori.api.meta import Object, name_of
-from kajitori.api.objects.machines import machine_addresses
+from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.objects.machines import SIMULATED, machine_addresses
 from kajitori.network.family import FAMILIES, IPV4, IPFamily, is_within
 from kajitori.network.layout import ClusterNetwork
 
@@ -41,6 +41,11 @@ def is_here(node: Object, own_name: str, network: ClusterNetwork) -> bool:
     return name_of(node) == own_name or (not network.machine_ip and is_on_first(node, network))
 
 
+def is_elsewhere(node: Object, own_name: str, network: ClusterNetwork) -> bool:
+    """Whether a node is on another machine. A simulated node is on none."""
+    return SIMULATED not in labels_of(node) and not is_here(node, own_name, network)
+
+
 def machine_of(node: Object, network: ClusterNetwork) -> str:
     """The address of a node's machine; "" while it is unknown. A joined machine has the address of its node."""
     family = FAMILIES[network.family]
@@ -71,7 +76,7 @@ def place_of(node: Object, network: ClusterNetwork) -> tuple[str, ...]:
 
 def trusted_machines(nodes: Iterable[Object], own_name: str, network: ClusterNetwork) -> frozenset[str]:
     """The addresses of other machines that a firewall may let in, without those that only a node itself names."""
-    others = [node for node in nodes if not is_here(node, own_name, network)]
+    others = [node for node in nodes if is_elsewhere(node, own_name, network)]
     found = (confirmed_address_of(node, FAMILIES[number]) for node in others for number in network.families)
     return frozenset(filter(None, found))
 
@@ -84,7 +89,7 @@ def other_machines(
     of = of or network
     found = defaultdict(set)
     for node in nodes:
-        if is_here(node, own_name, network) or not (machine := machine_of(node, network)):
+        if not is_elsewhere(node, own_name, network) or not (machine := machine_of(node, network)):
             continue
         if cidr := pod_cidr_of(node, FAMILIES[of.family]):
             pods = ip_network(cidr, strict=False)

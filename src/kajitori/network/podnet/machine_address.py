@@ -5,8 +5,8 @@ from contextlib import ExitStack
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.core import NODE
-from kajitori.api.meta import Object, ObjectKey, annotations_of
-from kajitori.api.objects.machines import MACHINE_IP, SERVES_INGRESS
+from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of
+from kajitori.api.objects.machines import MACHINE_IP, SERVES_INGRESS, SIMULATED
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
@@ -97,7 +97,8 @@ class MachineAddress:
         """The address with which this machine's packets reach the joined machines, oldest first: the default route may
         lead to another network than the one that the machines share."""
         family = FAMILIES[network.family]
-        joined = [node for node in nodes if not is_on_first(node, network) and internal_ip_of(node, family)]
+        real = (node for node in nodes if SIMULATED not in labels_of(node))
+        joined = [node for node in real if not is_on_first(node, network) and internal_ip_of(node, family)]
         joined.sort(key=lambda node: (node["metadata"].get("creationTimestamp", ""), node["metadata"]["name"]))
         addresses = [machine_of(node, network) for node in joined]
         ways = await observe_ways(addresses, await observe_links()) if addresses else {}

@@ -12,7 +12,7 @@ from kajitori.client.cache import Cache
 from kajitori.kit.clock import Clock, within
 from kajitori.network.family import FAMILIES
 from kajitori.network.layout import VXLAN_PORT, ClusterNetwork
-from kajitori.network.machines import internal_ip_of, is_here, machine_of, pod_cidr_of
+from kajitori.network.machines import internal_ip_of, is_elsewhere, machine_of, pod_cidr_of
 
 logger = logging.getLogger(__name__)
 
@@ -74,7 +74,7 @@ class Reachability:
     def _is_worth_asking(self, node: Object) -> bool:
         ready = condition_of(node, "Ready")
         is_alive = ready is not None and ready.get("status") == "True"
-        return is_alive and bool(pod_cidr_of(node, self._family)) and not is_here(node, self._name, self._network)
+        return is_alive and bool(pod_cidr_of(node, self._family)) and is_elsewhere(node, self._name, self._network)
 
     async def _check(self, node: Object) -> str:
         """Why a node is out of reach; "" when it responds."""
