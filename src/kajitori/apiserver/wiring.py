@@ -83,9 +83,10 @@ from kajitori.apiserver.services.allocation import NODE_PORTS, ServiceHooks, num
 from kajitori.apiserver.services.claims import ServiceClaims
 from kajitori.apiserver.start_checks import WRITTEN, start_checks
 from kajitori.apiserver.streams.kubelets import Kubelets
+from kajitori.apiserver.streams.node_measurements import Measuring
 from kajitori.apiserver.streams.pods import PodStreams, SimulatedStreams
 from kajitori.apiserver.streams.proxies import Proxies
-from kajitori.apiserver.streams.resource_metrics import NODE_METRICS, POD_METRICS, Measuring, ResourceMetrics
+from kajitori.apiserver.streams.resource_metrics import NODE_METRICS, POD_METRICS, ResourceMetrics
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.apiserver.streams.webhook_caller import WebhookCaller
 from kajitori.apiserver.worker_group import WorkerGroup, is_leading

@@ -1,16 +1,11 @@
-"""metrics.k8s.io/v1beta1: the current resource usage of nodes and pods, read from the kubelets for each request
-(`kubectl top`)."""
+"""metrics.k8s.io/v1beta1: the current resource usage of nodes and pods, for `kubectl top` and autoscalers."""
 
-import asyncio
-import logging
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Protocol
+from collections.abc import Iterator, Mapping
 
-import orjson
-
-from kajitori.api.errors import NotFound, ServiceUnavailable, StatusError
+from kajitori.api.errors import NotFound, ServiceUnavailable
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.meta import Object, labels_of, name_of, uid_of
+from kajitori.api.objects.pods import node_name
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import timestamp
@@ -18,12 +13,10 @@ from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import only, respond
-from kajitori.kit.clock import Clock, within
-
-log = logging.getLogger(__name__)
+from kajitori.apiserver.streams.node_measurements import Measuring, NodeMeasurements
+from kajitori.kit.clock import Clock
 
 GROUP, VERSION = "metrics.k8s.io", "v1beta1"
-_TIMEOUT_S = 5.0
 # The time over which a kubelet averages CPU usage.
 _WINDOW = "10s"
 
@@ -33,17 +26,12 @@ NODE_METRICS = Resource(
 POD_METRICS = Resource(group=GROUP, version=VERSION, kind="PodMetrics", plural="pods", verbs=("get", "list"))
 
 
-class Measuring(Protocol):
-    async def summary_of(self, node: str) -> Object:
-        """The response of the kubelet's /stats/summary. Raises StatusError and JSONDecodeError."""
-
-
 class ResourceMetrics:
     """Lists leave out nodes that do not respond within five seconds."""
 
     def __init__(self, objects: Objects, kubelets: Measuring, clock: Clock) -> None:
         self._objects = objects
-        self._kubelets = kubelets
+        self._measurements = NodeMeasurements(objects, kubelets, clock)
         self._clock = clock
 
     def handlers(self) -> Mapping[HandlerKey, Handler]:
@@ -53,11 +41,11 @@ class ResourceMetrics:
         only(context, "GET")
         nodes = [self._node(context.name)] if context.name else list(self._objects.cached_list(core.NODE))
         chosen = _selected(nodes, context)
-        summaries = await self._summaries(name_of(node) for node in chosen)
+        measured = await self._measurements.get(name_of(node) for node in chosen)
         items = [
-            self._metrics("NodeMetrics", node, {"usage": _usage(summaries[name_of(node)]["node"])})
+            self._metrics("NodeMetrics", node, found.at_s, {"usage": _usage(found.node)})
             for node in chosen
-            if name_of(node) in summaries
+            if (found := measured.get(name_of(node)))
         ]
         return self._respond(context, NODE_METRICS, items)
 
@@ -67,15 +55,13 @@ class ResourceMetrics:
             pods = [await self._objects.get(core.POD, context.name, context.namespace)]
         else:
             pods = list(self._objects.cached_list(core.POD, context.namespace))
-        chosen = {pod["metadata"]["uid"]: pod for pod in _selected(pods, context) if pod["spec"].get("nodeName")}
-        summaries = await self._summaries({pod["spec"]["nodeName"] for pod in chosen.values()})
+        chosen = [pod for pod in _selected(pods, context) if node_name(pod)]
+        measured = await self._measurements.get(map(node_name, chosen))
         items = []
-        for summary in summaries.values():
-            for measured in summary.get("pods") or ():
-                pod = chosen.get(measured["podRef"].get("uid", ""))
-                containers = list(_containers(measured))
-                if pod is not None and containers:
-                    items.append(self._metrics("PodMetrics", pod, {"containers": containers}))
+        for pod in chosen:
+            found = measured.get(node_name(pod))
+            if found and (containers := list(_containers(found.pods.get(uid_of(pod), {})))):
+                items.append(self._metrics("PodMetrics", pod, found.at_s, {"containers": containers}))
         return self._respond(context, POD_METRICS, items)
 
     def _node(self, name: str) -> Object:
@@ -84,20 +70,7 @@ class ResourceMetrics:
             raise NotFound.of(GROUP, "nodes", name)
         return node
 
-    async def _summaries(self, nodes: Iterable[str]) -> dict[str, Object]:
-        """The kubelets' summaries by node, without those of kubelets that do not respond."""
-        found: dict[str, Object] = {}
-
-        async def ask(node: str) -> None:
-            try:
-                found[node] = await within(self._clock, _TIMEOUT_S, self._kubelets.summary_of(node))
-            except (StatusError, TimeoutError, orjson.JSONDecodeError) as error:
-                log.info("no metrics from node %s: %s", node, error)
-
-        await asyncio.gather(*(ask(node) for node in nodes))
-        return found
-
-    def _metrics(self, kind: str, obj: Object, content: Object) -> Object:
+    def _metrics(self, kind: str, obj: Object, at_s: float, content: Object) -> Object:
         now = timestamp(self._clock.now())
         meta: Object = {"name": name_of(obj), "creationTimestamp": now}
         if obj["metadata"].get("namespace"):
@@ -105,7 +78,7 @@ class ResourceMetrics:
         if labels_of(obj):
             meta["labels"] = dict(labels_of(obj))
         head = {"kind": kind, "apiVersion": f"{GROUP}/{VERSION}", "metadata": meta}
-        return {**head, "timestamp": now, "window": _WINDOW, **content}
+        return {**head, "timestamp": timestamp(at_s), "window": _WINDOW, **content}
 
     @staticmethod
     def _respond(context: RequestContext, resource: Resource, items: list[Object]) -> Response:

@@ -1,0 +1,75 @@
+"""The latest measurement of each node, which all queries of the resource metrics API share."""
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import NamedTuple, Protocol
+
+import orjson
+
+from kajitori.api.errors import StatusError
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, name_of
+from kajitori.api.objects.pods import node_name
+from kajitori.apiserver.requests.interfaces import Objects
+from kajitori.kit.clock import Clock, Timer, within
+
+log = logging.getLogger(__name__)
+
+TIMEOUT_S = 5.0
+RESOLUTION_S = 14.0
+"""Just below the period of autoscalers, so that none sees a measurement twice."""
+
+
+class Measuring(Protocol):
+    async def summary_of(self, node: str) -> Object:
+        """The response of the kubelet's /stats/summary. Raises StatusError and JSONDecodeError."""
+
+
+class Measurement(NamedTuple):
+    at_s: float
+    node: Object
+    pods: dict[str, Object]
+    """By uid."""
+
+
+class NodeMeasurements:
+    """A node is measured only on demand. The result lasts `RESOLUTION_S`, or until the node or a pod on it changes."""
+
+    def __init__(self, objects: Objects, kubelets: Measuring, clock: Clock) -> None:
+        self._objects = objects
+        self._kubelets = kubelets
+        self._clock = clock
+        self._latest: dict[str, tuple[asyncio.Task[Measurement | None], Timer]] = {}
+        self._subscriptions: list[Callable[[], None]] = []
+
+    async def get(self, nodes: Iterable[str]) -> dict[str, Measurement]:
+        """Leaves out nodes that do not respond."""
+        if not self._subscriptions:
+            self._subscriptions = [
+                self._objects.subscribe(core.POD, lambda _, pod: self._forget(node_name(pod))),
+                self._objects.subscribe(core.NODE, lambda _, node: self._forget(name_of(node))),
+            ]
+        tasks = {node: self._start_or_join(node) for node in nodes}
+        return {node: found for node, task in tasks.items() if (found := await asyncio.shield(task))}
+
+    def _start_or_join(self, node: str) -> asyncio.Task[Measurement | None]:
+        if node not in self._latest:
+            expiry = self._clock.call_later(RESOLUTION_S, partial(self._forget, node))
+            self._latest[node] = asyncio.create_task(self._measure(node)), expiry
+        return self._latest[node][0]
+
+    def _forget(self, node: str) -> None:
+        if latest := self._latest.pop(node, None):
+            latest[1].cancel()
+
+    async def _measure(self, node: str) -> Measurement | None:
+        try:
+            summary = await within(self._clock, TIMEOUT_S, self._kubelets.summary_of(node))
+        except (StatusError, TimeoutError, orjson.JSONDecodeError) as error:
+            log.info("no metrics from node %s: %s", node, error)
+            self._forget(node)
+            return None
+        pods = {pod["podRef"].get("uid", ""): pod for pod in summary.get("pods") or ()}
+        return Measurement(self._clock.now(), summary.get("node") or {}, pods)
