@@ -21,15 +21,8 @@ NODES = 4
 SPINNING_AFTER = 100_000
 
 
-class WallClock(VirtualClock):
-    """Virtual time with a wall clock that can be set, as people and NTP do."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.ahead_s = 0.0
-
-    def now(self) -> float:
-        return super().now() + self.ahead_s
+class ExactClock(VirtualClock):
+    """Virtual time that settles exactly."""
 
     async def settle(self) -> None:
         """Run until no task has anything to do. This is exact; the general clock gives each task a hundred turns."""
@@ -44,7 +37,7 @@ class WallClock(VirtualClock):
 class Cluster:
     """`trouble` is the amount of random faults, from 0 to 1. `broke` is called with every pod that stops serving."""
 
-    def __init__(self, plane: ControlPlane, clock: WallClock, rng: random.Random, trouble: float) -> None:
+    def __init__(self, plane: ControlPlane, clock: ExactClock, rng: random.Random, trouble: float) -> None:
         self.plane = plane
         self.clock = clock
         self.rng = rng

@@ -19,7 +19,7 @@ from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.faults import NONE, Faults, FaultyWire
-from tools.chaos.cluster import NODES, Cluster, WallClock
+from tools.chaos.cluster import NODES, Cluster, ExactClock
 from tools.chaos.invariants import Invariants
 from tools.chaos.users import PLAY, WORKLOADS, Users
 
@@ -36,7 +36,7 @@ class Report:
 
 
 class Day:
-    def __init__(self, plane: ControlPlane, clock: WallClock, seed: int) -> None:
+    def __init__(self, plane: ControlPlane, clock: ExactClock, seed: int) -> None:
         self.rng = random.Random(seed)
         self.clock = clock
         self.plane = plane
@@ -112,8 +112,9 @@ class Day:
             for name in WORKLOADS:
                 self.invariants.disturb(name)
         elif dice < 0.18:
-            self.clock.ahead_s += self.rng.choice([-3600, -30, 30, 3600])
-            self.users.log.append(f"clock {self.clock.ahead_s:+}")
+            step_s = self.rng.choice([-3600, -30, 30, 3600])
+            self.clock.step_wall_clock(step_s)
+            self.users.log.append(f"clock {step_s:+}")
             for name in WORKLOADS:
                 self.invariants.disturb(name)
 
@@ -195,7 +196,7 @@ class Day:
 
 async def live(seed: int, deeds: int) -> Report:
     """Simulate a day with this number of changes by users, a minute apart on average."""
-    clock = WallClock()
+    clock = ExactClock()
     async with ControlPlane(clock, seed=seed) as plane:
         plane.server.backend.admission = [NamespaceLifecycle(plane.server.objects)]
         day = Day(plane, clock, seed)

@@ -11,6 +11,10 @@ from typing import Protocol, TypeVar
 
 T = TypeVar("T")
 
+STEP_CHECK_S = 15.0
+"""How soon a step of the wall clock is noticed. Timers do not run during a suspend, so a resume is such a step."""
+STEP_MIN_S = 2.0
+
 
 class Clock(Protocol):
     """The time functions that every component uses. All values are in seconds."""
@@ -25,13 +29,68 @@ class Clock(Protocol):
 
     def call_later(self, delay_s: float, callback: Callable[[], None]) -> "Timer": ...
 
+    def wake_later(self, delay_s: float, callback: Callable[[], None]) -> "Timer":
+        """`call_later` for deadlines in wall time. It also fires early after a suspend or a step of the wall clock, so
+        the callback must check what is due."""
+
 
 class Timer(Protocol):
     def cancel(self) -> None: ...
 
 
+class _Wakeup:
+    """A timer that is in `pending` until it fires or is cancelled."""
+
+    __slots__ = ("_callback", "_pending", "_timer")
+
+    def __init__(self, clock: Clock, delay_s: float, callback: Callable[[], None], pending: "_Wakeups") -> None:
+        self._callback = callback
+        self._pending = pending
+        self._timer = clock.call_later(delay_s, self.fire)
+        pending[self] = None
+
+    def fire(self) -> None:
+        if self in self._pending:
+            self.cancel()
+            self._callback()
+
+    def cancel(self) -> None:
+        self._pending.pop(self, None)
+        self._timer.cancel()
+
+
+_Wakeups = dict[_Wakeup, None]
+
+
+class StepDetector:
+    """Implements `wake_later` for one event loop, with one periodic check while any long wait is pending."""
+
+    def __init__(self, clock: Clock) -> None:
+        self.loop = asyncio.get_running_loop()
+        self._clock = clock
+        self._offset_s = clock.now() - clock.monotonic()
+        self._pending: _Wakeups = {}
+        self._timer: Timer | None = None
+
+    def wake_later(self, delay_s: float, callback: Callable[[], None]) -> Timer:
+        if delay_s <= STEP_CHECK_S:
+            return self._clock.call_later(delay_s, callback)
+        self._timer = self._timer or self._clock.call_later(STEP_CHECK_S, self._check)
+        return _Wakeup(self._clock, delay_s, callback, self._pending)
+
+    def _check(self) -> None:
+        self._timer = self._clock.call_later(STEP_CHECK_S, self._check) if self._pending else None
+        offset_s = self._clock.now() - self._clock.monotonic()
+        if abs(offset_s - self._offset_s) >= STEP_MIN_S:
+            self._offset_s = offset_s
+            for wakeup in self._pending:
+                self.loop.call_soon(wakeup.fire)
+
+
 class SystemClock:
     """The machine's own time."""
+
+    _detector: StepDetector | None = None
 
     def now(self) -> float:
         return time.time()
@@ -44,6 +103,12 @@ class SystemClock:
 
     def call_later(self, delay_s: float, callback: Callable[[], None]) -> Timer:
         return asyncio.get_running_loop().call_later(delay_s, callback)
+
+    def wake_later(self, delay_s: float, callback: Callable[[], None]) -> Timer:
+        detector = self._detector
+        if detector is None or detector.loop is not asyncio.get_running_loop():
+            detector = self._detector = StepDetector(self)
+        return detector.wake_later(delay_s, callback)
 
 
 class _VirtualTimer:
@@ -73,9 +138,11 @@ class VirtualClock:
         self._now_s = start_s
         self._timers: list[tuple[float, int, _VirtualTimer]] = []
         self._sequence = 0
+        self._offset_s = 0.0
+        self._wakeups: _Wakeups = {}
 
     def now(self) -> float:
-        return self._now_s
+        return self._now_s + self._offset_s
 
     def monotonic(self) -> float:
         return self._now_s
@@ -98,6 +165,15 @@ class VirtualClock:
         self._sequence += 1
         heapq.heappush(self._timers, (self._now_s + delay_s, self._sequence, timer))
         return timer
+
+    def wake_later(self, delay_s: float, callback: Callable[[], None]) -> Timer:
+        return _Wakeup(self, delay_s, callback, self._wakeups)
+
+    def step_wall_clock(self, step_s: float) -> None:
+        """Move only the wall clock, as a suspend or NTP does."""
+        self._offset_s += step_s
+        for wakeup in self._wakeups:
+            self.call_later(STEP_CHECK_S, wakeup.fire)
 
     QUIET_TURNS = 3
     """So many turns without work mean that all wait: what was written to a socket has then been read."""
@@ -167,6 +243,22 @@ def _warn_of_opaque_loop(module: str) -> None:
         "%s does not show whether tasks are ready, so virtual time may advance before they finish: use asyncio.run",
         module,
     )
+
+
+async def sleep_or_wake(clock: Clock, duration_s: float) -> None:
+    """Sleep, but return early after a suspend or a step of the wall clock."""
+    woken = asyncio.Event()
+    timer = clock.wake_later(max(duration_s, 0.001), woken.set)  # a shorter delay may be lost in rounding
+    try:
+        await woken.wait()
+    finally:
+        timer.cancel()
+
+
+async def sleep_until(clock: Clock, at_s: float) -> None:
+    """Wait for a moment in wall time."""
+    while (left_s := at_s - clock.now()) > 0:
+        await sleep_or_wake(clock, left_s)
 
 
 async def within(clock: Clock, timeout_s: float, awaitable: Awaitable[T]) -> T:

@@ -71,7 +71,7 @@ class WorkQueue(Generic[K]):
                 break
 
     def add_after(self, key: K, delay_s: float) -> None:
-        """Add when `delay_s` has passed; the earlier of two pending delays wins."""
+        """Add when `delay_s` has passed, or the wall clock has stepped; the earlier of two pending delays wins."""
         self.retried += 1
         if delay_s <= 0:
             self.add(key)
@@ -82,7 +82,11 @@ class WorkQueue(Generic[K]):
             if earlier_s <= due_s:
                 return
             timer.cancel()
-        self._timers[key] = (due_s, self._clock.call_later(delay_s, lambda: self._fire(key)))
+        self._timers[key] = (due_s, self._clock.wake_later(delay_s, lambda: self._fire(key)))
+
+    def cancel_delayed(self, key: K) -> None:
+        if delayed := self._timers.pop(key, None):
+            delayed[1].cancel()
 
     def _fire(self, key: K) -> None:
         self._timers.pop(key, None)

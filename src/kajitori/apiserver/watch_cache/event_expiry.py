@@ -1,8 +1,8 @@
 """Deletes Events an hour after they were last written, as upstream does."""
 
 import asyncio
+import heapq
 import logging
-from collections import deque
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
@@ -12,7 +12,7 @@ from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.apiserver.watch_cache.entry import DELETED, CachedEvent
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.apiserver.watch_cache.snapshot import key_of
-from kajitori.kit.clock import Clock
+from kajitori.kit.clock import Clock, sleep_or_wake
 from kajitori.storage.interface import Conflict, Delete, Storage, StorageError
 
 log = logging.getLogger(__name__)
@@ -36,11 +36,11 @@ class Expiry:
         self._kind = cache.kind(resource)
         self._prefix = prefix_of(resource)
         self._kept_s = kept_s
-        self._due: deque[tuple[float, str, int]] = deque()
+        self._due: list[tuple[float, str, int]] = []
+        """A heap, by wall time."""
         self._written = asyncio.Event()
-        begun_s = clock.monotonic() - clock.now()
         found = [
-            (begun_s + min(_written_s(entry.copy()), clock.now()) + kept_s, key_of(entry), entry.revision)
+            (min(_written_s(entry.copy()), clock.now()) + kept_s, key_of(entry), entry.revision)
             for entry in self._kind.range()
         ]
         self._due.extend(sorted(found))
@@ -51,7 +51,7 @@ class Expiry:
     def push(self, event: CachedEvent, type: str) -> None:
         if type != DELETED and event.entry is not None:
             entry = event.entry
-            self._due.append((self._clock.monotonic() + self._kept_s, key_of(entry), entry.revision))
+            heapq.heappush(self._due, (self._clock.now() + self._kept_s, key_of(entry), entry.revision))
             self._written.set()
 
     def expire(self, message: str) -> None:
@@ -63,11 +63,11 @@ class Expiry:
     async def run(self) -> None:
         while True:
             await self._written.wait()
-            due_s, key, revision = self._due[0]
-            wait_s = due_s - self._clock.monotonic()
-            if wait_s > 0:
-                await self._clock.sleep(wait_s)
-            self._due.popleft()
+            if (wait_s := self._due[0][0] - self._clock.now()) > 0:
+                # After a step back, a later event is due before this one.
+                await sleep_or_wake(self._clock, min(wait_s, self._kept_s))
+                continue
+            _, key, revision = heapq.heappop(self._due)
             if not self._due:
                 self._written.clear()
             entry = self._kind.get(key)

@@ -25,7 +25,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.backoff import Backoff
-from kajitori.kit.clock import Clock, Timer, within
+from kajitori.kit.clock import Clock, sleep_until, within
 from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.volumes.payload import MissingPart
 
@@ -45,7 +45,7 @@ class _Credential:
     issued: tuple[bytes, bytes] | None = field(default=None, repr=False)
     """The key and the chain, in PEM."""
     problem: str = _NOT_YET
-    warnings: list[Timer] = field(default_factory=list)
+    warnings: list[asyncio.Task[None]] = field(default_factory=list)
     """Events that are recorded unless the certificate is refreshed before."""
     task: asyncio.Task[None] | None = None
 
@@ -123,10 +123,12 @@ class PodCertificates:
                 (refresh_s + OVERDUE_AFTER_S, "CertificateOverdueForRefresh", "PodCertificate refresh overdue"),
                 (parse_timestamp(status["notAfter"]), "CertificateExpired", "PodCertificate expired"),
             ):
-                warn = partial(self._warn, pod, reason, message)
-                credential.warnings.append(self._clock.call_later(max(0.0, at_s - self._clock.now()), warn))
-            while (left_s := refresh_s - self._clock.now()) > 0:  # the wall clock jumps when a machine resumes
-                await self._clock.sleep(min(max(left_s, 1.0), JITTER_MAX_S))
+                credential.warnings.append(asyncio.create_task(self._warn_at(at_s, pod, reason, message)))
+            await sleep_until(self._clock, refresh_s)
+
+    async def _warn_at(self, at_s: float, pod: Object, reason: str, message: str) -> None:
+        await sleep_until(self._clock, at_s)
+        self._warn(pod, reason, message)
 
     def _give_up(self, pod: Object, request: Object, credential: _Credential) -> None:
         """A denial or a failure is final. The files of a running pod stay as they are."""
