@@ -1,6 +1,6 @@
 """The kinds that are served: the built-in ones, and those that CustomResourceDefinitions add at run time."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from kajitori.api.kinds import (
     admissionregistration,
@@ -81,6 +81,8 @@ class Registry:
         self._by_kind: dict[tuple[str, str, str], Resource] = {}
         self.changes = 0
         """Increases with every kind that comes or goes."""
+        self.on_delete: list[Callable[[str, str], None]] = []
+        """Called with the group and plural of a kind whose CRD is gone, to drop what is kept for it."""
         for resource in built_in() if resources is None else resources:
             self.add(resource)
 

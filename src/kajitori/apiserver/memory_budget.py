@@ -72,6 +72,8 @@ class MemoryBudget:
         self.clock = clock
         self.limit = limit
         self.incoming = self.outgoing = self.reserved = 0
+        self.history = 0
+        """The watch history of all kinds. It is not part of `used`, because it gives way to clients."""
         self.evicted = self.rejected = 0
         self._accounts: dict[Account, None] = {}
         self._shared: dict[int, int] = {}
@@ -84,6 +86,11 @@ class MemoryBudget:
     @property
     def used(self) -> int:
         return self.incoming + self.outgoing + self.reserved
+
+    @property
+    def history_max(self) -> int:
+        """What clients leave, up to a quarter. A sixteenth always stays, or every watcher would have to list again."""
+        return min(max(self.limit - self.used, self.limit // 16), self.limit // 4)
 
     # Connections
 

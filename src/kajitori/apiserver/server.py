@@ -125,10 +125,11 @@ class ApiServer:
         self.config = config or ApiServerConfig()
         self.registry = registry
         self.clock = clock
-        self.cache = WatchCache(storage, clock, self.config.bookmark_s)
+        budget = MemoryBudget(clock, self.config.limits.memory_bytes)
+        self.cache = WatchCache(storage, clock, self.config.bookmark_s, budget)
         measured = MeasuredStorage(storage, clock)
         self.backend = Backend(cast(Storage, measured), self.cache, registry, clock, rng or BlockRandom())
-        budget = self.backend.budget = MemoryBudget(clock, self.config.limits.memory_bytes)
+        self.backend.budget = budget
         worker_group = self.config.worker_group
         self._is_first = is_leading(worker_group)
         self.objects = ObjectStore(self.backend, has_siblings=worker_group is not None)
@@ -139,6 +140,7 @@ class ApiServer:
         self.discovery = Discovery(registry)
         self.health = Health()
         self.metrics = ServerMetrics()
+        registry.on_delete += [self.cache.forget_kind, measured.forget_kind, self.metrics.forget_kind]
         self._about = statusz.About(clock, self.config.version, self.config.flags)
         self._profiles = profiles.Profiles(clock)
         self._openapi = OpenApi(registry, self.config.version, clock)

@@ -6,7 +6,7 @@ once.
 
 import asyncio
 import random
-from collections.abc import Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 
 from kajitori.api.resource import Resource
 from kajitori.client.informer import Informer, Trim
@@ -31,6 +31,7 @@ class Cache:
         self._informers: dict[_Identity, Informer] = {}
         self._tasks: dict[_Identity, asyncio.Task[None]] = {}
         self._group: asyncio.TaskGroup | None = None
+        self.on_drop: list[Callable[[Informer], None]] = []
 
     def informer(
         self,
@@ -64,7 +65,9 @@ class Cache:
         """Stop informers that are no longer needed, such as that of a deleted CustomResourceDefinition's kind."""
         unwanted = set(informers)
         for identity in [i for i, informer in self._informers.items() if informer in unwanted]:
-            del self._informers[identity]
+            informer = self._informers.pop(identity)
+            for forget in self.on_drop:
+                forget(informer)
             if task := self._tasks.pop(identity, None):
                 task.cancel()
 

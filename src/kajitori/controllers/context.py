@@ -36,6 +36,7 @@ class Context:
         """Caches that were requested since this set was last cleared: a controller starts when its own caches are
         full."""
         self.writes = Writes(client, cache, clock)
+        cache.on_drop += [self.asked.discard, self.writes.forget]
         self.metrics = Metrics()
         self.figures = self.metrics  # the released name
         """The controllers' metrics, with upstream's names."""

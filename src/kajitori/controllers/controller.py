@@ -180,6 +180,8 @@ class Controller(Loop[ObjectKey]):
                         self.queue.add(key)
                 return
             for key in keys(obj):
+                if kind is WatchEventType.DELETED and key == key_of(obj):
+                    self.queue.cancel_delayed(key)  # that of a CronJob may be a year away
                 self.queue.add(key)
 
         return handle

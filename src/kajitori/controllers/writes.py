@@ -54,6 +54,10 @@ class Writes:
         self._informers[kind] = informer
         informer.subscribe(partial(self._seen, kind))
 
+    def forget(self, informer: Informer) -> None:
+        if self._informers.get(kind := _kind(informer.resource)) is informer:
+            del self._informers[kind]
+
     async def _responded(self, write: Awaitable[T]) -> T:
         self.under_way += 1
         try:

@@ -26,6 +26,15 @@ class _Series(Generic[T]):
             del self._kept[next(iter(self._kept))]
         self._kept[values] = first
 
+    def remove(self, **labels: str) -> None:
+        """Drop every series that has these labels, because their subject was deleted."""
+        found = list(self._kept)
+        for label, value in labels.items():
+            position = self._labels.index(label)
+            found = [values for values in found if values[position] == value]
+        for values in found:
+            del self._kept[values]
+
     def _named(self, values: tuple[str, ...]) -> Labels:
         return dict(zip(self._labels, values, strict=True))
 

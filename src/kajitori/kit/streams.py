@@ -2,7 +2,10 @@
 
 import asyncio
 from collections.abc import Coroutine
+from contextlib import suppress
 from typing import Any
+
+from kajitori.kit.services import run_until
 
 PIECE_BYTES = 64 << 10
 Ends = tuple[asyncio.StreamReader, asyncio.StreamWriter]
@@ -21,6 +24,17 @@ async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, ha
 async def copy_both_ways(left: Ends, right: Ends) -> None:
     """Returns when one side ends or fails. The caller closes both."""
     await until_either_ends(copy(left[0], right[1]), copy(right[0], left[1]))
+
+
+async def until_disconnected(reader: asyncio.StreamReader, respond: Coroutine[Any, Any, None]) -> None:
+    """Run `respond`, and cancel it when the client closes the connection. Raises what it raises."""
+
+    async def discard_input() -> None:
+        with suppress(OSError):
+            while await reader.read(PIECE_BYTES):
+                pass
+
+    await run_until(asyncio.Event(), respond, discard_input())
 
 
 async def until_either_ends(*sides: Coroutine[Any, Any, object]) -> None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import ContainerKind
 from kajitori.kit.exposition import Family
 from kajitori.kit.series import Counter, Histogram
@@ -130,6 +130,10 @@ class AgentMetrics:
         self.probe_durations = Histogram(
             "prober_probe_duration_seconds", "Duration of probes.", "probe_type container pod namespace", SHORT_S
         )
+
+    def forget_probes(self, pod: Object) -> None:
+        self.probes.remove(pod_uid=uid_of(pod))
+        self.probe_durations.remove(pod=name_of(pod), namespace=namespace_of(pod))
 
     def count_ends(self, old: Object, new: Object) -> None:
         """Count the containers that the pod's new status shows as ended, and the old one does not."""

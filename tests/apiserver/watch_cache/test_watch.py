@@ -11,6 +11,7 @@ import pytest
 from kajitori.api.errors import Expired, StatusError, Timeout
 from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.apiserver.extension import ADMIN
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Sink
 from kajitori.apiserver.requests.types import Request
@@ -188,7 +189,7 @@ def test_revision_before_the_history_returns_410(in_cluster, monkeypatch):
 
 
 def test_history_is_bounded_by_bytes(in_cluster, monkeypatch):
-    monkeypatch.setattr(kinds, "HISTORY_BYTES", 50_000)
+    monkeypatch.setattr(MemoryBudget, "history_max", 50_000)
 
     async def scenario(plane):
         revisions = [await now(plane)]

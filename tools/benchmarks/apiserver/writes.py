@@ -24,6 +24,7 @@ import uvloop
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Operation, User
 from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.rest import creating
@@ -152,7 +153,7 @@ def one_by_one(server: ApiServer, resource: Resource, body: bytes, count: int, s
     attributes = Attributes(USER, "create", resource.group, resource.version, resource.plural, "", NAMESPACE)
     context = RequestContext(request, USER, attributes, resource)
     validation = write_options(context.query).field_validation
-    cache = KindCache("/", 0)
+    cache = KindCache("/", 0, MemoryBudget(SystemClock()))
     cache.bind(resource)
     for number in range(1, count + 1):
         obj = stages("decode and conform", decode_object, resource, context, validation)

@@ -90,6 +90,14 @@ class AdmissionMetrics:
         self._mutations.add(policy, binding, error)
         self._mutation_durations.add(duration_s, policy, binding, error)
 
+    def forget_webhook(self, name: str, step: str) -> None:
+        for series in (self._durations, self._requests, self._rejections, self._failed_open):
+            series.remove(name=name, type=step)
+
+    def forget_policies(self, is_mutating: bool, **labels: str) -> None:
+        for series in (self._mutations, self._mutation_durations) if is_mutating else (self._checks,):
+            series.remove(**labels)
+
     def count_evaluation(
         self, decision: str, level: str, version: str, mode: str, operation: str, subresource: str
     ) -> None:

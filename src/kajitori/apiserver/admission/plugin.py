@@ -111,7 +111,9 @@ class Chain(Plugin):
         self._off = frozenset(off)
         self._plugins = tuple(plugin for plugin in plugins if name_of_plugin(plugin) not in off)
         self._metrics = metrics
-        self._by_kind: dict[tuple[str, str, bool], _ApplicablePlugins] = {}
+        self._named_kinds = {kind for plugin in self._plugins for kind in plugin.kinds or ()}
+        self._by_kind: dict[tuple[Kind | None, bool], _ApplicablePlugins] = {}
+        """All kinds that no plugin names share the key None."""
 
     async def mutate(self, request: AdmissionRequest) -> None:
         plugins, metrics = self._for(request).mutating, self._metrics
@@ -209,10 +211,10 @@ class Chain(Plugin):
         return Chain([*self._offered, *more], self._metrics, (self._off - {*on}) | {*off})
 
     def _for(self, request: AdmissionRequest) -> _ApplicablePlugins:
-        resource, is_status = request.resource, request.subresource == "status"
-        found = self._by_kind.get(key := (resource.group, resource.plural, is_status))
+        kind, is_status = kind_of(request), request.subresource == "status"
+        found = self._by_kind.get(key := (kind if kind in self._named_kinds else None, is_status))
         if found is None:
-            of_kind = (p for p in self._plugins if p.kinds is None or kind_of(request) in p.kinds)
+            of_kind = (p for p in self._plugins if p.kinds is None or kind in p.kinds)
             caring = [p for p in of_kind if not (is_status and p.ignores_status)]
             found = self._by_kind[key] = _ApplicablePlugins(
                 tuple(p for p in caring if type(p).mutate is not Plugin.mutate),

@@ -6,6 +6,7 @@ A policy is compiled when it first matches, and again after it has changed.
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Generic, TypeVar
 
 import orjson
@@ -90,6 +91,7 @@ class PolicySource(Generic[T]):
     ) -> None:
         self._equivalents = around.versions.others
         self._compile = compile
+        self._forget_metrics = partial(around.metrics.forget_policies, policies.kind.startswith("Mutating"))
         self._policies: dict[str, Policy[T]] = {}
         self._bindings: dict[str, Binding] = {}
         self._bound: tuple[Policy[T], ...] | None = ()
@@ -122,6 +124,7 @@ class PolicySource(Generic[T]):
         self._bound = None
         if event == "DELETED":
             self._policies.pop(name_of(document), None)
+            self._forget_metrics(policy=name_of(document))
             return
         before = self._policies.get(name_of(document))
         if before is not None and before.spec == document.get("spec"):
@@ -134,6 +137,7 @@ class PolicySource(Generic[T]):
         self._bound = None
         if event == "DELETED":
             self._bindings.pop(name_of(document), None)
+            self._forget_metrics(policy_binding=name_of(document))
             return
         spec = document.get("spec") or {}
         match = spec.get("matchResources")

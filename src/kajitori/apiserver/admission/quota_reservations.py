@@ -8,6 +8,7 @@ from kajitori.api.quota_usage import Usage
 from kajitori.api.resource import Resource
 from kajitori.api.values.quantity import Quantity
 from kajitori.apiserver.admission.plugin import Kind
+from kajitori.apiserver.admission.quota_subscriptions import Subscriptions
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock
 
@@ -47,7 +48,7 @@ class Reservations:
         self._clock = clock
         self._resource_of = resource_of
         self._held: dict[str, dict[str, Reservation]] = {}
-        self._followed: dict[Kind, Callable[[], None]] = {}
+        self._followed = Subscriptions(objects)
 
     def add(self, namespace: str, uid: str, reservation: Reservation, kept_s: float) -> None:
         reservation.until_s = self._clock.monotonic() + kept_s
@@ -97,8 +98,7 @@ class Reservations:
             self._held.pop(namespace, None)
 
     def stop(self) -> None:
-        for unsubscribe in self._followed.values():
-            unsubscribe()
+        self._followed.stop()
 
     def _follow(self, kind: Kind) -> None:
         resource = self._resource_of(kind)
@@ -111,9 +111,7 @@ class Reservations:
             if one is not None and (event == "DELETED" or obj["metadata"].get("resourceVersion") != one.instead_of):
                 one.settled = True
 
-        # Registered first, because subscribing calls back immediately.
-        self._followed[kind] = lambda: None
-        self._followed[kind] = self._objects.subscribe(resource, changed)
+        self._followed.add(kind, resource, changed)
 
 
 def _stored(amount: Quantity) -> list[int | str]:

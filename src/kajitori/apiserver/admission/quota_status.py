@@ -2,13 +2,13 @@
 
 import asyncio
 import logging
-from collections.abc import Callable
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.quota_usage import DEVICE_CLAIMS, DEVICE_CLASSES, kinds_counted
 from kajitori.apiserver.admission.plugin import Kind
+from kajitori.apiserver.admission.quota_subscriptions import Subscriptions
 from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock, Timer
@@ -28,7 +28,7 @@ class QuotaStatus:
         self._quotas: dict[str, set[str]] = {}
         self._changed: set[str] = set()
         self._wake = asyncio.Event()
-        self._followed: dict[Kind, Callable[[], None]] = {}
+        self._followed = Subscriptions(objects, self._crd_changed)
         self._timers: dict[str, Timer] = {}
 
     async def run(self) -> None:
@@ -47,8 +47,7 @@ class QuotaStatus:
                 await self._ledger.forget(changed - self._quotas.keys())
         finally:
             unsubscribe()
-            for stop in self._followed.values():
-                stop()
+            self._followed.stop()
             for timer in self._timers.values():
                 timer.cancel()
 
@@ -58,6 +57,7 @@ class QuotaStatus:
             names.discard(name_of(quota))
             if not names:
                 del self._quotas[namespace]
+                self._cancel_recount(namespace)
                 self._changed.add(namespace)
                 self._wake.set()
             return
@@ -71,10 +71,14 @@ class QuotaStatus:
 
     def _follow(self, kind: Kind) -> None:
         resource = self._ledger.resource_of(kind)
-        if kind not in self._followed and resource is not None:
-            # Registered first, because subscribing calls back immediately.
-            self._followed[kind] = lambda: None
-            self._followed[kind] = self._objects.subscribe(resource, lambda _, obj: self._changed_one(kind, obj))
+        if resource is not None:
+            self._followed.add(kind, resource, lambda _, obj: self._changed_one(kind, obj))
+
+    def _crd_changed(self, kind: Kind) -> None:
+        """A quota may be older than the CRD of a kind that it counts."""
+        for quota in list(self._objects.cached_list(core.RESOURCE_QUOTA)) if self._quotas else ():
+            if any(kind in kinds_counted(name) for name in quota["spec"].get("hard") or {}):
+                self._quota_changed("MODIFIED", quota)
 
     def _changed_one(self, kind: Kind, obj: Object) -> None:
         for namespace in self._quotas if kind == DEVICE_CLASSES else (namespace_of(obj),):
@@ -96,9 +100,15 @@ class QuotaStatus:
 
     def _schedule_recount(self, namespace: str, delay_s: float) -> None:
         """Sets the namespace's only timer to the time when the next deleted pod stops counting."""
+        self._cancel_recount(namespace)
+        if namespace in self._quotas:
+            self._timers[namespace] = self._clock.wake_later(
+                max(delay_s, 0) + _GATHER_S, lambda: self._touch(namespace)
+            )
+
+    def _cancel_recount(self, namespace: str) -> None:
         if (timer := self._timers.pop(namespace, None)) is not None:
             timer.cancel()
-        self._timers[namespace] = self._clock.call_later(max(delay_s, 0) + _GATHER_S, lambda: self._touch(namespace))
 
     async def _write(self, quota: Object, status: Object) -> None:
         try:

@@ -25,6 +25,7 @@ from kajitori.api.quota_usage import (
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.plugin import PODS, Kind
 from kajitori.apiserver.admission.quota_claims import ExtendedClaims
+from kajitori.apiserver.admission.quota_subscriptions import Subscriptions
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock
 from kajitori.upstream.features import enabled
@@ -120,7 +121,7 @@ class QuotaSums:
         self._clock = clock
         self._resource_of = resource_of
         self._sums: dict[str, dict[str, Sum]] = {}
-        self._followed: dict[Kind, Callable[[], None]] = {}
+        self._followed = Subscriptions(objects, self._forget_sums)
 
     def of(self, quota: Object) -> Sum:
         """The usage for a quota, as of the current cache. It is only computed from scratch if the quota itself has
@@ -134,14 +135,14 @@ class QuotaSums:
         return found
 
     def stop(self) -> None:
-        for unsubscribe in self._followed.values():
-            unsubscribe()
+        self._followed.stop()
 
     def _added_up(self, quota: Object) -> Sum:
         classes = self._resource_of(DEVICE_CLASSES)
         found = Sum(quota, lambda name: self._objects.cached(classes, name) if classes else None)
-        if classes and DEVICE_CLAIMS in found.kinds and DEVICE_CLASSES not in self._followed:
-            self._followed[DEVICE_CLASSES] = self._objects.subscribe(classes, self._class_changed)
+        if classes and DEVICE_CLAIMS in found.kinds:
+            # Claims may then count as another extended resource.
+            self._followed.add(DEVICE_CLASSES, classes, lambda *_: self._forget_sums(DEVICE_CLAIMS))
         for kind in found.kinds:
             resource = self._resource_of(kind)
             if resource is not None and resource.namespaced:
@@ -150,10 +151,10 @@ class QuotaSums:
                     found.put(kind, obj)
         return found
 
-    def _class_changed(self, event: str, device_class: Object) -> None:
-        """Claims may now count as another extended resource, so their quotas are added up again."""
+    def _forget_sums(self, kind: Kind) -> None:
+        """The quotas that count this kind are added up again."""
         for sums in self._sums.values():
-            for name in [name for name, found in sums.items() if DEVICE_CLAIMS in found.kinds]:
+            for name in [name for name, found in sums.items() if kind in found.kinds]:
                 del sums[name]
 
     def _follow(self, kind: Kind, resource: Resource) -> None:
@@ -162,10 +163,12 @@ class QuotaSums:
 
         def changed(event: str, obj: Object) -> None:
             sums = self._sums.get(namespace_of(obj))
-            if not sums:
+            if sums is None:
                 return
             if kind == _QUOTAS and event == "DELETED":
                 sums.pop(name_of(obj), None)
+                if not sums:
+                    del self._sums[namespace_of(obj)]
             for found in sums.values():
                 if kind not in found.kinds:
                     continue
@@ -174,9 +177,7 @@ class QuotaSums:
                 else:
                     found.put(kind, obj)
 
-        # Registered first, because subscribing calls back immediately.
-        self._followed[kind] = lambda: None
-        self._followed[kind] = self._objects.subscribe(resource, changed)
+        self._followed.add(kind, resource, changed)
 
 
 _QUOTAS: Kind = ("", core.RESOURCE_QUOTA.plural)

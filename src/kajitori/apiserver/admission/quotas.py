@@ -62,10 +62,11 @@ class QuotaLedger:
             self._reservations.add(namespace, uid, found, _RESERVED_S)
 
     async def forget(self, namespaces: Collection[str]) -> None:
-        """Drops the stored reservations of namespaces that have no quota any more."""
-        if self._objects.has_other_writers:
-            for namespace in namespaces:
+        """Drops the reservations of namespaces that have no quota any more."""
+        for namespace in namespaces:
+            if self._objects.has_other_writers:
                 await self._shared.forget(namespace)
+            self._reservations.replace(namespace, {}, 0.0)
 
     def namespaces(self) -> list[str]:
         """The namespaces that have reservations in the store."""

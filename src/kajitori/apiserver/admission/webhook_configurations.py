@@ -38,6 +38,8 @@ class WebhookConfigurations:
 
     def __init__(self, surroundings: AdmissionDependencies, resource: Resource) -> None:
         self._equivalents = surroundings.versions.others
+        self._metrics = surroundings.metrics
+        self._step = "admit" if resource.kind.startswith("Mutating") else "validating"
         self._by_configuration: dict[str, list[Hook]] = {}
         self.hooks: tuple[Hook, ...] = ()
         self.stop = surroundings.objects.subscribe(resource, self._changed)
@@ -48,7 +50,10 @@ class WebhookConfigurations:
         else:
             self._by_configuration[name_of(configuration)] = self._hooks_of(configuration)
         ordered = (self._by_configuration[name] for name in sorted(self._by_configuration))
+        before = {hook.name for hook in self.hooks}
         self.hooks = tuple(chain.from_iterable(ordered))
+        for name in before - {hook.name for hook in self.hooks}:
+            self._metrics.forget_webhook(name, self._step)
 
     def _hooks_of(self, configuration: Object) -> list[Hook]:
         named: Counter[str] = Counter()

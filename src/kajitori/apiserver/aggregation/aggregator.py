@@ -187,6 +187,7 @@ class Aggregation:
         before = self._remotes.get(name)
         if event == "DELETED":
             self._services.pop(name, None)
+            self._lost.remove(name=name)
             self._end(name)
         else:
             self._note_loss(name, service)

@@ -5,6 +5,7 @@ import asyncio
 import logging
 import random
 from collections.abc import Callable, Iterable
+from functools import partial
 
 from kajitori.api import resource as kept_names
 from kajitori.api.defaults.extensions import CLEANUP_FINALIZER
@@ -12,7 +13,7 @@ from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds import apiextensions
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, namespace_of, set_condition
 from kajitori.api.patch import reset_fields
-from kajitori.api.registry import Registry
+from kajitori.api.registry import BUILT_IN_GROUPS, Registry
 from kajitori.api.resource import Resource
 from kajitori.api.schema import structural
 from kajitori.api.times import timestamp
@@ -32,6 +33,8 @@ log = logging.getLogger(__name__)
 CRD = apiextensions.CUSTOM_RESOURCE_DEFINITION
 _IN_PROGRESS = "InstanceDeletionInProgress"
 _RETRY_S = 1.0
+_FORGET_AFTER_S = (1.0, 65.0)
+"""A deleted kind is forgotten when its watches have ended, and again after the last request that was in flight."""
 # Instances that are deleted at the same time.
 _PARALLEL = 16
 
@@ -132,6 +135,8 @@ class CustomResourceDefinitions(RestHooks):
             self._rejected.discard(name)
             if unsubscribe := self._leaving.pop(name, None):
                 unsubscribe()
+            for delay_s in _FORGET_AFTER_S:
+                self._clock.call_later(delay_s, partial(self._forget_kind, name))
             if self._rejected:
                 self._work.set()
             return
@@ -144,6 +149,12 @@ class CustomResourceDefinitions(RestHooks):
             resource = self._stored_kind(definition)
             self._leaving[name] = self._objects.subscribe(resource, lambda event, obj: self._work.set())
             self._work.set()
+
+    def _forget_kind(self, name: str) -> None:
+        plural, _, group = name.partition(".")
+        if name not in self._served and group not in BUILT_IN_GROUPS:
+            for forget in self._registry.on_delete:
+                forget(group, plural)
 
     def _serve(self, definition: Object) -> None:
         name = name_of(definition)

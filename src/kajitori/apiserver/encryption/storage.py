@@ -13,6 +13,7 @@ from kajitori.apiserver.encryption.providers import EncryptionUnavailable, Locke
 from kajitori.apiserver.requests.origin import REWRITE_NOTE
 from kajitori.apiserver.store.documents import ROOT
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import (
     LATEST,
@@ -31,6 +32,7 @@ from kajitori.storage.interface import (
 
 log = logging.getLogger(__name__)
 
+_KINDS_MAX = 256
 _EXAMINED_AT_ONCE = 500
 _LAST_CALL_S = 60.0
 """A replaced plugin is closed after this time; until then, reads that have begun may still need it."""
@@ -64,7 +66,7 @@ class EncryptedStorage:
         self._clock = clock
         self._metrics = metrics
         self._services = _services(encryption)
-        self._transformers: dict[str, Transformer | None] = {}
+        self._transformers: BoundedCache[str, Transformer | None] = BoundedCache(_KINDS_MAX)
         self._tasks: set[asyncio.Task[None]] = set()
         self.stale: set[Key] = set()
 
@@ -88,8 +90,7 @@ class EncryptedStorage:
             raise BadConfiguration(f"a KMS plugin is unhealthy ({'; '.join(ill)}): fix it, then save the file again")
         replaced, self._services = self._services, services
         self._encryption = encryption
-        for kind in self._transformers:
-            self._transformers[kind] = encryption.transformer_of(*kind.split("/"))
+        self._transformers.clear()
         self._later(self._retire(replaced), "closing of replaced KMS plugins")
         await self._examine()
 
@@ -104,19 +105,18 @@ class EncryptedStorage:
 
     async def _examine(self) -> None:
         """Checks again for every value whether a write would store it differently."""
-        for kind in list(self._transformers):
-            prefix, start = f"{ROOT}{kind}/", ""
-            while True:
-                try:
-                    page = await self._storage.scan(prefix, start, _EXAMINED_AT_ONCE)
-                except StorageError as error:
-                    log.warning("cannot check the values of %s: %s", kind, error)
-                    break
-                for record in page.records:
-                    self._note_stale(record, self._of(record.key))
-                if not page.more or not page.records:
-                    break
-                start = page.records[-1].key + "\0"
+        start = ""
+        while True:
+            try:
+                page = await self._storage.scan(ROOT, start, _EXAMINED_AT_ONCE)
+            except StorageError as error:
+                log.warning("cannot check the encryption of stored values: %s", error)
+                return
+            for record in page.records:
+                self._note_stale(record, self._of(record.key))
+            if not page.more or not page.records:
+                return
+            start = page.records[-1].key + "\0"
 
     def _later(self, work: Coroutine[Any, Any, None], name: str) -> None:
         task = asyncio.create_task(work, name=name)

@@ -65,6 +65,8 @@ class ServerMetrics(Metrics):
         self._who_sum_s = self._whether_sum_s = 0.0
         self._series: dict[_Key, _Series] = {}
         self._by_labels: dict[tuple[str, ...], _Series] = {}
+        self._forgotten_codes: dict[int, int] = {}
+        """The requests for deleted kinds, without which the totals would fall."""
         self._register_requests()
 
     def observe(self, info: RequestInfo, resource: Resource | None, response: Response, duration_s: float) -> None:
@@ -108,6 +110,14 @@ class ServerMetrics(Metrics):
                 self._requested_deprecated[info.group, info.version, info.resource, part] = None
         return series
 
+    def forget_kind(self, group: str, plural: str) -> None:
+        for labels in [labels for labels in self._by_labels if (labels[1], labels[3]) == (group, plural)]:
+            for code, count in self._by_labels.pop(labels).codes.items():
+                self._forgotten_codes[code] = self._forgotten_codes.get(code, 0) + count
+            self._requested_deprecated.pop((group, labels[2], plural, labels[4]), None)
+        self._series = {key: series for key, series in self._series.items() if series.labels in self._by_labels}
+        self._aborted.remove(group=group, resource=plural)
+
     def aborted(self, info: RequestInfo, resource: Resource | None) -> None:
         """Counts a request whose client went away before the response."""
         if resource is not None:
@@ -130,17 +140,18 @@ class ServerMetrics(Metrics):
 
     def _attempts(self) -> list[tuple[Labels, float]]:
         """Only failed authentication results in 401, so those responses are the failures."""
-        codes = [series.codes for series in self._by_labels.values()]
+        failed, known = self._count_authentications()
+        return [({"result": "failure"}, failed), ({"result": "success"}, known)]
+
+    def _count_authentications(self) -> tuple[int, int]:
+        """The numbers of failures and successes."""
+        codes = [self._forgotten_codes, *(series.codes for series in self._by_labels.values())]
         failed = sum(found.get(401, 0) for found in codes)
-        return [
-            ({"result": "failure"}, failed),
-            ({"result": "success"}, sum(sum(found.values()) for found in codes) - failed),
-        ]
+        return failed, sum(sum(found.values()) for found in codes) - failed
 
     def _known_and_allowed(self) -> tuple[int, int]:
         """The numbers of authenticated requests, and of authorized ones among them."""
-        codes = [series.codes for series in self._by_labels.values()]
-        known = sum(sum(found.values()) - found.get(401, 0) for found in codes)
+        _, known = self._count_authentications()
         return known, max(known - sum(self._rejected.values()), 0)
 
     def _access(self, total: int, asked: list[int], sum_s: float) -> Distribution:

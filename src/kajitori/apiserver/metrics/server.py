@@ -77,6 +77,7 @@ def measure_budget(metrics: ServerMetrics, budget: MemoryBudget) -> None:
             ({"use": "requests"}, budget.incoming),
             ({"use": "responses"}, budget.outgoing),
             ({"use": "processing"}, budget.reserved),
+            ({"use": "watch_history"}, budget.history),
         ],
     )
     metrics.counter(

@@ -431,6 +431,8 @@ async def open_watch(
         backlog = _existing(kind, selection) if everything else _missed(kind, selection, after)
     except (TooOld, Timeout) as error:
         too_old = str(error)
+    if backend.cache.existing(kind.prefix) is not kind:
+        too_old = "the CustomResourceDefinition was deleted"
     stream = WatchStream(
         backend.cache,
         kind,

@@ -13,7 +13,7 @@ from functools import partial
 from kajitori.api.errors import InternalError, Invalid, StatusError
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.services import node_ports, wants_node_ports
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 from kajitori.apiserver.requests.interfaces import Objects
@@ -45,6 +45,7 @@ class ServiceHooks(RestHooks):
         # UIDs of Services that were deleted here, until the watch reports the deletion.
         self._gone: set[str] = set()
         self._claims = claims
+        self._objects = objects
         self._unsubscribe = objects.subscribe(core.SERVICE, self._stored)
 
     def families(self) -> Iterator[Family]:
@@ -133,7 +134,9 @@ class ServiceHooks(RestHooks):
         """Frees the numbers at once, without waiting for the watch: the next request may ask for the same address."""
         self._follow(uid_of(obj), {})
         self.rollback(obj)
-        self._gone.add(uid_of(obj))
+        cached = self._objects.cached(core.SERVICE, name_of(obj), namespace_of(obj))
+        if cached is not None and uid_of(cached) == uid_of(obj):
+            self._gone.add(uid_of(obj))
 
     def _stored(self, event: str, service: Object) -> None:
         uid, deleted = uid_of(service), event == "DELETED"

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
+from kajitori.apiserver.store.documents import ROOT
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Distribution, Family, Labels, Sample
 from kajitori.storage.interface import LATEST, Change, Conflict, Delete, Key, Page, Record, Revision, Storage
@@ -80,9 +81,13 @@ class MeasuredStorage:
         metrics.errors += failed
         metrics.records += records
 
+    def forget_kind(self, group: str, plural: str) -> None:
+        prefix = f"{ROOT}{group}/{plural}/"
+        self._metrics = {key: metrics for key, metrics in self._metrics.items() if key[1] != prefix}
+
     def families(self) -> Iterator[Family]:
-        yield from self._lists()
         """The labels are operation, group and resource, so their number is bounded by the number of kinds."""
+        yield from self._lists()
         shown: tuple[tuple[str, str, Callable[[_Metrics], float]], ...] = (
             ("etcd_requests_total", "Requests to the store.", lambda metrics: sum(metrics.buckets)),
             ("etcd_request_errors_total", "Requests that the store could not serve.", lambda metrics: metrics.errors),

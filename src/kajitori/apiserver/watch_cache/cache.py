@@ -18,11 +18,13 @@ import asyncio
 import heapq
 import logging
 from collections.abc import AsyncIterator, Callable
+from operator import attrgetter
 from typing import Protocol
 
 from kajitori.api.errors import Timeout
 from kajitori.api.kinds.core import POD
 from kajitori.api.resource import Resource
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.store.documents import ROOT, prefix_of, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line, Outboxes, WatchGroup
 from kajitori.apiserver.watch_cache.dispatch import Outbox
@@ -54,7 +56,10 @@ class Recorder(Protocol):
 class WatchCache:
     """Start it before serving. Reads and watches go through `kind`."""
 
-    def __init__(self, storage: Storage, clock: Clock, bookmark_s: float = BOOKMARK_S) -> None:
+    def __init__(
+        self, storage: Storage, clock: Clock, bookmark_s: float = BOOKMARK_S, budget: MemoryBudget | None = None
+    ) -> None:
+        self._budget = budget or MemoryBudget(clock)
         self._storage = storage
         self._clock = clock
         self._bookmark_s = bookmark_s
@@ -112,7 +117,7 @@ class WatchCache:
     def _of_prefix(self, prefix: str) -> KindCache:
         kind = self._kinds.get(prefix)
         if kind is None:
-            kind = self._kinds[prefix] = KindCache(prefix, self.revision)
+            kind = self._kinds[prefix] = KindCache(prefix, self.revision, self._budget)
         return kind
 
     def kind(self, resource: Resource) -> KindCache:
@@ -123,6 +128,13 @@ class WatchCache:
             if kind.resource is not stored:
                 kind.bind(stored)
         return kind
+
+    def forget_kind(self, group: str, plural: str) -> None:
+        """Objects that outlived their CRD stay, because they are served again when it returns."""
+        kind = self._kinds.get(f"{ROOT}{group}/{plural}/")
+        if kind is not None and kind.is_unused:
+            kind.forget_history(self.revision)
+            del self._kinds[kind.prefix]
 
     def group(self, kind: KindCache, selection: Selection, line: Line) -> WatchGroup:
         """The group for a watcher that starts at the current revision."""
@@ -137,6 +149,15 @@ class WatchCache:
         filled."""
         if after < kind.oldest:
             await self._earlier.load_history(kind, after)
+            if self.existing(kind.prefix) is not kind:
+                kind.forget_history(self.revision)
+            self._fit_history()
+
+    def _fit_history(self) -> None:
+        """The largest history shrinks first, so that a busy kind does not expire the watches of the others."""
+        while self._budget.history > self._budget.history_max:
+            largest = max(self._kinds.values(), key=attrgetter("history_bytes"))
+            largest.shrink_history(largest.history_bytes * 15 // 16)
 
     # Following the store
 
@@ -184,6 +205,7 @@ class WatchCache:
         event = kind.apply(key, record, revision, self._clock.monotonic())
         if event is None:
             return
+        self._fit_history()
         if not self._undelivered:
             asyncio.get_running_loop().call_soon(self.deliver)
         self._undelivered.append((kind, event))

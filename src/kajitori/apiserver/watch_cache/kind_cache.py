@@ -8,6 +8,7 @@ from typing import Protocol
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.watch_cache.broadcast import Line, Outboxes, WatchGroup
 from kajitori.apiserver.watch_cache.entry import ADDED, CachedEvent, Entry
 from kajitori.apiserver.watch_cache.key_order import KeyOrder
@@ -15,8 +16,6 @@ from kajitori.apiserver.watch_cache.selection import TRIGGER_FIELDS, Selection, 
 from kajitori.storage.interface import Record
 
 HISTORY_EVENTS = 8192
-HISTORY_BYTES = 64 << 20
-"""A ConfigMap can have a megabyte, and somebody may write it again and again, so a number of events is not enough."""
 HISTORY_S = 300.0
 """How far back a watch may begin: as long as the store itself keeps old revisions."""
 
@@ -74,13 +73,14 @@ _BySelection = dict[Selection, dict[Watcher, None]]
 class KindCache:
     """The cache of one kind. Its keys are the part after the kind's prefix: `<namespace>/<name>` or `<name>`."""
 
-    def __init__(self, prefix: str, revision: int) -> None:
+    def __init__(self, prefix: str, revision: int, budget: MemoryBudget) -> None:
         self.prefix = prefix
+        self._budget = budget
         self.resource: Resource | None = None
         self._entries: dict[str, Entry] = {}
         self._order = KeyOrder()
         self._history: deque[CachedEvent] = deque()
-        self._history_bytes = 0
+        self.history_bytes = 0
         self._oldest = revision
         self._trimmed = False
         self._broad: _BySelection = {}
@@ -98,6 +98,10 @@ class KindCache:
 
     def __len__(self) -> int:
         return len(self._entries)
+
+    @property
+    def is_unused(self) -> bool:
+        return not (self._entries or self._subscribers)
 
     def bind(self, resource: Resource) -> None:
         """Indexes the objects by the selectable fields of this declaration."""
@@ -155,7 +159,7 @@ class KindCache:
         """Adds all events after a revision, up to `oldest`."""
         assert not self._trimmed and after < self._oldest
         self._history.extendleft(reversed(events))
-        self._history_bytes += sum(event.size for event in events)
+        self._charge(sum(event.size for event in events))
         self._oldest = after
 
     # Changing
@@ -220,19 +224,28 @@ class KindCache:
 
     def _remember(self, event: CachedEvent, now_s: float) -> None:
         self._history.append(event)
-        self._history_bytes += event.size
+        self._charge(event.size)
         self.trim(now_s)
 
+    def _charge(self, size: int) -> None:
+        self.history_bytes += size
+        self._budget.history += size
+
     def trim(self, now_s: float) -> None:
-        """Drops the oldest events while the history is too old, too long or too large."""
+        """Drops the oldest events while the history is too old or too long."""
         history = self._history
-        while history and (
-            len(history) > HISTORY_EVENTS or history[0].at_s < now_s - HISTORY_S or self._history_bytes > HISTORY_BYTES
-        ):
-            event = history.popleft()
-            self._history_bytes -= event.size
-            self._oldest = event.revision
-            self._trimmed = True
+        while history and (len(history) > HISTORY_EVENTS or history[0].at_s < now_s - HISTORY_S):
+            self._drop_oldest()
+
+    def shrink_history(self, bytes_max: int) -> None:
+        while self.history_bytes > bytes_max:
+            self._drop_oldest()
+
+    def _drop_oldest(self) -> None:
+        event = self._history.popleft()
+        self._charge(-event.size)
+        self._oldest = event.revision
+        self._trimmed = True
 
     def _call_subscribers(self, event: CachedEvent, document: Object | None) -> None:
         """`document` is the decoded object, if it has been decoded already."""
@@ -249,7 +262,7 @@ class KindCache:
     def forget_history(self, revision: int) -> None:
         """Drops the history and ends all watches: the store's watch broke, and events up to `revision` are missing."""
         self._history.clear()
-        self._history_bytes = 0
+        self._charge(-self.history_bytes)
         self._oldest = revision
         self._trimmed = False
         for watcher in self.watchers():

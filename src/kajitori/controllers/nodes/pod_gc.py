@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from kajitori.api.errors import NotFound
-from kajitori.api.kinds.core import NODE, POD
+from kajitori.api.kinds.core import NAMESPACE, NODE, POD
 from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import is_terminal, node_name
@@ -41,11 +41,22 @@ class PodGarbageCollector(Controller):
 
     def attach(self) -> None:
         self.pods.subscribe(self._end)
+        self.context.informer(NAMESPACE).subscribe(self._forget_namespace)
         super().attach()
 
     def _end(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
+        if kind is WatchEventType.DELETED:
+            self._forget_node(node_name(pod))
         if self.context.settings.terminated_pods_max > 0 and kind is not WatchEventType.DELETED and is_terminal(pod):
             self.queue.add_after(ENDED, COUNT_EVERY_S)
+
+    def _forget_node(self, node: str) -> None:
+        if node in self._missing_since_s and not self.pods.by_index(BY_NODE, node):
+            del self._missing_since_s[node]
+
+    def _forget_namespace(self, kind: WatchEventType, namespace: Object, _old: Object | None) -> None:
+        if kind is WatchEventType.DELETED:
+            self._deleted.remove(namespace=name_of(namespace))
 
     def sources(self) -> Iterable[Source]:
         return (

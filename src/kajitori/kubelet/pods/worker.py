@@ -206,6 +206,12 @@ class PodWorker:
         clock = self._context.clock
         return clock.monotonic() - max(0.0, clock.now() - at_s)
 
+    def _count_suspended_time(self) -> None:
+        """`activeDeadlineSeconds` follows the wall clock forwards, but a step back does not extend it."""
+        state = self.state
+        if state.began_s is not None and state.started_s is not None:
+            state.began_s = min(state.began_s, self._monotonic(state.started_s))
+
     def _close(self) -> None:
         for timer in (self._timer, self._observe_timer):
             if timer is not None:
@@ -213,6 +219,7 @@ class PodWorker:
         for task in (*self._tasks.values(), *self._probers.values()):
             task.cancel()
         self._status.close()
+        self._context.metrics.forget_probes(self.state.pod)
         # Clients that follow a log of this pod see by this that it is over.
         self.state.containers = {}
         for watcher in tuple(self._watchers):
@@ -245,6 +252,7 @@ class PodWorker:
             self._launch("refresh", self._refresh_volumes())
         if self.state.is_leaving:
             self._abandon_starts()
+        self._count_suspended_time()
         plan = decide(self.state, self._context.clock.monotonic())
         for action in plan.actions:
             if isinstance(action, Report):
@@ -263,13 +271,12 @@ class PodWorker:
             self._timer.cancel()
             self._timer = None
         if due := [delay_s for delay_s in delays if delay_s is not None]:
-            rotates = delays[1] is not None and delays[1] == min(due)
 
             def wake() -> None:
-                self._refresh = self._refresh or rotates
+                self._refresh = self._refresh or (rotation_s is not None and rotation_s <= clock.now())
                 self._wakeup.set()
 
-            self._timer = clock.call_later(max(0.0, min(due)), wake)
+            self._timer = clock.wake_later(max(0.0, min(due)), wake)
 
     async def _observe(self) -> bool:
         """Read the runtime's records. Returns whether that succeeded; if not, it is tried again later."""

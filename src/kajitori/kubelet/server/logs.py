@@ -2,7 +2,7 @@
 
 import os
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -139,7 +139,7 @@ class _File:
 
 async def read_log(
     path: Path, options: LogOptions, is_over: Callable[[], bool], on_change: Subscribe
-) -> AsyncIterator[bytes]:
+) -> AsyncGenerator[bytes, None]:
     """`is_over` returns whether the container will write no more; `on_change(wake)` subscribes `wake` to changes of
     that."""
     offset = tail_offset(path, options.tail_lines) if options.tail_lines is not None else 0

@@ -21,6 +21,7 @@ from kajitori.kit.http_messages import (
 )
 from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.numbers import unsigned
+from kajitori.kit.streams import until_disconnected
 from kajitori.kubelet.pods.container_spec import log_path
 from kajitori.kubelet.pods.state import PodState, container_named
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, RuntimeFailure
@@ -158,7 +159,7 @@ class NodeServer:
         if first in _DEBUGGING and not self._node.config.debugging_handlers:
             raise Failure(HTTPStatus.METHOD_NOT_ALLOWED, "Debug endpoints are disabled.")
         if first == "containerLogs":
-            await self._logs(request, rest, writer)
+            await until_disconnected(reader, self._logs(request, rest, writer))
         elif first == "logs":
             await self._system_log(request, writer)
         elif first == LOADED_IMAGES:
@@ -238,9 +239,9 @@ class NodeServer:
         if not path.exists():
             raise Failure(HTTPStatus.INTERNAL_SERVER_ERROR, f"failed to try resolving symlinks in path {str(path)!r}")
         await body.begin()
-        chunks: AsyncIterator[bytes] = read_log(path, options, is_over, worker.subscribe)
-        async for chunk in chunks:
-            await body.send(chunk)
+        async with contextlib.aclosing(read_log(path, options, is_over, worker.subscribe)) as log:
+            async for chunk in log:
+                await body.send(chunk)
         await body.end()
 
     async def _system_log(self, request: Request, writer: asyncio.StreamWriter) -> None:
