@@ -1,4 +1,4 @@
-"""Checks docs/architecture.md: every package has its paragraph, and every path in it exists."""
+"""Checks docs/internals/architecture.md: every package has its paragraph, and every path in it exists."""
 
 import re
 from graphlib import TopologicalSorter
@@ -10,7 +10,7 @@ from kajitori.api import well_known
 
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "src" / "kajitori"
-PAGE = (ROOT / "docs" / "architecture.md").read_text()
+PAGE = (ROOT / "docs/internals/architecture.md").read_text()
 
 
 def test_every_package_has_a_paragraph():

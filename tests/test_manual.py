@@ -18,7 +18,7 @@ from kajitori.testing.simulated import simulated_cluster
 
 ROOT = Path(__file__).parents[1]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.md")])
-SHOWN = re.compile(r"\]\(\.\./(examples/[^)]+)\)(?:(?!\n\n).)*:\n\n```\w+\n(.*?)^```", re.MULTILINE | re.DOTALL)
+SHOWN = re.compile(r"\]\((?:\.\./)+(examples/[^)]+)\)(?:(?!\n\n).)*:\n\n```\w+\n(.*?)^```", re.MULTILINE | re.DOTALL)
 """A paragraph that links to an example and ends with a colon, and the block below it."""
 CODE = re.compile(r"^```.*?^```|`[^`\n]*`", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)")
@@ -57,14 +57,14 @@ def test_links_resolve(page):
 
 def test_the_readme_counts_conformance_tests_as_their_page_does():
     passed, failed, left = re.search(
-        r"^\| all \| (\d+) \| (\d+) \| (\d+) \|", (ROOT / "docs" / "conformance.md").read_text(), re.M
+        r"^\| all \| (\d+) \| (\d+) \| (\d+) \|", (ROOT / "docs/reference/conformance.md").read_text(), re.M
     ).groups()
     total = int(passed) + int(failed) + int(left)
     assert f"{passed} of upstream's {total} conformance tests pass" in (ROOT / "README.md").read_text()
 
 
 def _public_names():
-    rows = re.findall(r"^\| `(kajitori[\w.]+)` \| (.*?) \|", (ROOT / "docs" / "python-api.md").read_text(), re.M)
+    rows = re.findall(r"^\| `(kajitori[\w.]+)` \| (.*?) \|", (ROOT / "docs/reference/python-api.md").read_text(), re.M)
     return {module: set(re.findall(r"`(\w+)`", names)) for module, names in rows}
 
 
@@ -85,7 +85,8 @@ def test_pages_and_examples_import_only_stable_names():
 @pytest.mark.parametrize("page", sorted(ROOT.glob("docs/ja/*.md")), ids=lambda page: page.name)
 def test_a_japanese_page_has_the_commands_and_output_of_the_english_one(page):
     blocks = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
-    assert blocks.findall(page.read_text()) == blocks.findall((ROOT / "docs" / page.name).read_text())
+    [english] = set(ROOT.glob(f"docs/*/{page.name}")) - {page}
+    assert blocks.findall(page.read_text()) == blocks.findall(english.read_text())
 
 
 def test_quoted_error_messages_exist():
@@ -95,7 +96,7 @@ def test_quoted_error_messages_exist():
     literals = "\n".join(str(node.value) for node in nodes if isinstance(node, ast.Constant))
     tables = {"machines": "Troubleshoot a failed join", "troubleshooting": "The cluster does not start"}
     for page, heading in tables.items():
-        table = (ROOT / "docs" / f"{page}.md").read_text().split(f"## {heading}")[1].split("\n## ")[0]
+        table = (ROOT / "docs/guides" / f"{page}.md").read_text().split(f"## {heading}")[1].split("\n## ")[0]
         cells = re.findall(r"^\| (`.*?) \|", table.split("|---|")[-1], re.MULTILINE)
         quotes = [quote for cell in cells for quote in re.findall(r"`(.*?)`", cell)]
         fragments = {fragment.strip() for quote in quotes for fragment in re.split(r"\.\.\.|\d+", quote)}
@@ -104,11 +105,11 @@ def test_quoted_error_messages_exist():
 
 def test_the_readme_links_to_every_page():
     linked = {target for target, _ in LINK.findall((ROOT / "README.md").read_text())}
-    assert {f"docs/{page.name}" for page in ROOT.glob("docs/*.md")} - linked == set()
+    assert {page.relative_to(ROOT).as_posix() for page in ROOT.glob("docs/[!j]*/*.md")} - linked == set()
 
 
 def test_the_definitions_of_images_can_be_built(tmp_path):
-    blocks = re.findall(r"^```toml\n(.*?)^```", (ROOT / "docs" / "images.md").read_text(), re.MULTILINE | re.DOTALL)
+    blocks = re.findall(r"^```toml\n(.*?)^```", (ROOT / "docs/guides/images.md").read_text(), re.MULTILINE | re.DOTALL)
     for name in ("server.py", "probe"):
         (tmp_path / name).touch()
     for number, block in enumerate(blocks):
@@ -150,7 +151,7 @@ metadata: {name: shop}
 
 
 def test_the_snippets_about_controllers_work():
-    page = (ROOT / "docs" / "controllers.md").read_text()
+    page = (ROOT / "docs/tutorials/controllers.md").read_text()
     kind, election = re.findall(r"^```python\n((?:import|from kajitori).*?)^```", page, re.MULTILINE | re.DOTALL)
 
     async def scenario():

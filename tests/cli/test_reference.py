@@ -1,11 +1,11 @@
-"""docs/configuration.md names every command and option, as the program prints them."""
+"""docs/reference/configuration.md names every command and option, as the program prints them."""
 
 from pathlib import Path
 
 from kajitori.cli.main import build_cli
 from kajitori.cli.reference import markdown
 
-PAGE = Path(__file__).parents[2] / "docs" / "configuration.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/configuration.md"
 BEGIN, END = "<!-- reference: begin -->\n", "<!-- reference: end -->"
 
 

@@ -149,4 +149,4 @@ def test_every_command_rejects_them_before_it_creates_anything(command, option, 
 
 
 def test_the_manual_lists_the_switchable_gates():
-    assert markdown() in (ROOT / "docs/kubernetes-versions.md").read_text(), "run ./run reference"
+    assert markdown() in (ROOT / "docs/reference/kubernetes-versions.md").read_text(), "run ./run reference"

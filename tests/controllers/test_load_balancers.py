@@ -227,4 +227,4 @@ def test_requested_ip_is_honored_or_reported(
 def test_every_field_of_a_service_has_a_class_in_the_manual() -> None:
     messages = read_table("field_numbers")
     assert {name for name in FIELDS if "/" not in name} == set(messages["io.k8s.api.core.v1.ServiceSpec"])
-    assert markdown(FIELDS) in (Path(__file__).parents[2] / "docs" / "load-balancers.md").read_text()
+    assert markdown(FIELDS) in (Path(__file__).parents[2] / "docs/guides/load-balancers.md").read_text()

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/getting-started.md and docs/components.md in an empty directory."""
+"""Runs the commands of docs/tutorials/getting-started.md and docs/tutorials/components.md in an empty directory."""
 
 import re
 from pathlib import Path
@@ -9,7 +9,7 @@ from tools.harness.cluster import ROOT, Cluster
 
 pytestmark = pytest.mark.e2e
 
-PAGES = "".join((ROOT / "docs" / name).read_text() for name in ("getting-started.md", "components.md"))
+PAGES = "".join((ROOT / "docs/tutorials" / name).read_text() for name in ("getting-started.md", "components.md"))
 BLOCK = re.compile(
     r"(?:^\[[^\]\n]+\]\(\.\./(examples/[^)]+)\)[^\n]*:\n\n)?^```(\w+)\n(.*?)^```", re.MULTILINE | re.DOTALL
 )

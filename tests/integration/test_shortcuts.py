@@ -89,5 +89,7 @@ def test_a_command_rejects_an_unknown_value_before_it_does_anything(tmp_path: Pa
 def test_every_shortcut_is_used_measured_and_documented() -> None:
     source = "".join(path.read_text() for path in (ROOT / "src/kajitori").rglob("*.py"))
     used = set(re.findall(r'shortcuts\.(?:is_on|cache_size)\(\s*"([a-z-]+)"', source))
-    documented = set(re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/shortcuts.md").read_text(), re.MULTILINE))
+    documented = set(
+        re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/internals/shortcuts.md").read_text(), re.MULTILINE)
+    )
     assert used == documented - {"on", "off"} == set(WORKLOADS) == set(shortcuts.NAMES)

@@ -284,7 +284,7 @@ def test_arguments_are_read_strictly(name, arguments, message):
 
 
 def test_the_examples_of_the_manual_are_right(world, pod, tmp_path, monkeypatch):
-    page = (Path(__file__).parents[2] / "docs" / "scheduler.md").read_text()
+    page = (Path(__file__).parents[2] / "docs/guides/scheduler.md").read_text()
     blocks = [block.partition("\n") for block in page.split("```")[1::2]]
     at = next(number for number, block in enumerate(blocks) if block[0] == "python")
     plugin, (whole, part) = blocks[at][2], (load_yaml(blocks[number][2].encode()) for number in (1, at + 1))

@@ -143,7 +143,7 @@ def test_a_file_without_rules_is_valid(text):
 
 def test_every_field_of_a_rule_has_an_effect_and_is_documented():
     examples = {"labels": {"a": "b"}, "exitCode": 1, "exec": [{}], "cpu": 1, "memory": 1, "reason": "A", "waiting": "A"}
-    manual = (Path(__file__).parents[2] / "docs" / "simulated-nodes.md").read_text()
+    manual = (Path(__file__).parents[2] / "docs/reference/simulated-nodes.md").read_text()
     texts = ["pods: [{}]", *(json.dumps({"pods": [{name: examples.get(name, "1s")}]}) for name in FIELDS)]
     assert len({repr(read_rules({"data": {"rules.yaml": text}})) for text in texts}) == len(texts)
     assert [name for name in FIELDS if f"`{name}`" not in manual] == []

@@ -25,7 +25,7 @@ from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.testing.pool import Cluster, ClusterPool
 from kajitori.testing.waiting import holds
 
-MANUAL = Path(__file__).parents[2] / "docs" / "testing-operators.md"
+MANUAL = Path(__file__).parents[2] / "docs/guides/testing-operators.md"
 WEB = """
 apiVersion: apps/v1
 kind: Deployment

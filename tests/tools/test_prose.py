@@ -95,4 +95,4 @@ def test_names_comments_and_generated_settings_are_checked(tmp_path, monkeypatch
 
 @pytest.mark.parametrize("terms", [TERMS, IDENTIFIER_TERMS])
 def test_the_contributor_page_shows_the_terms(terms):
-    assert markdown(terms) in (Path(__file__).parents[2] / "docs" / "contributing.md").read_text()
+    assert markdown(terms) in (Path(__file__).parents[2] / "docs/internals/contributing.md").read_text()

@@ -28,7 +28,7 @@ def test_every_field_of_every_served_kind_is_listed_once():
         if not (name.endswith("List") and "items" in properties)
     }
     listed = [field for field, _ in LISTED]
-    assert sorted(fields - set(listed)) == [], "add these fields as docs/upgrading-kubernetes.md describes"
+    assert sorted(fields - set(listed)) == [], "add these fields as docs/internals/upgrading-kubernetes.md describes"
     assert sorted(listed) == sorted(fields)
     assert {support for _, support in LISTED} == {"implemented", "gated", "stored"}
 

@@ -168,4 +168,4 @@ def test_sockets_on_loopback_are_not_reachable():
 
 
 def test_the_reference_of_the_checks_is_current():
-    assert reference.markdown() in (ROOT / "docs/why-checks.md").read_text(), "./run reference updates it"
+    assert reference.markdown() in (ROOT / "docs/reference/why-checks.md").read_text(), "./run reference updates it"

@@ -1,4 +1,4 @@
-"""Prints the table of feature gates for `docs/kubernetes-versions.md`."""
+"""Prints the table of feature gates for `docs/reference/kubernetes-versions.md`."""
 
 from kajitori.configuration.feature_gates import is_switchable
 from kajitori.upstream.gates import gates

@@ -9,7 +9,7 @@ from tools.harness.course import Panel
 from tools.harness.dashboard import Terminal, dashboard_with_etcd, signed_in
 from tools.harness.playground import exported_site, new_tab, until_ready
 
-DOCS = Path(__file__).parents[2] / "docs"
+DOCS = Path(__file__).parents[2] / "docs/img"
 PUBLISHED = {"05-services": "course.png", "12-raft-election": "raft.png"}
 SETTLE_MS = 2500
 MOMENTS = {

@@ -16,7 +16,7 @@ from tools.generate.lesson_screenshots import shoot_lessons
 from tools.generate.playground_screenshots import shoot_playground
 from tools.harness.dashboard import SHOP, chromium, dashboard, signed_in
 
-DOCS = Path(__file__).parents[2] / "docs"
+DOCS = Path(__file__).parents[2] / "docs/img"
 LOOKS = {"en": {"locale": "en-US", "color_scheme": "light"}, "ja": {"locale": "ja-JP", "color_scheme": "dark"}}
 PUBLISHED = {
     ("overview", "en"): DOCS / "dashboard.png",

@@ -105,7 +105,10 @@ def main(places: Sequence[str]) -> int:
     problems = [f"{file}:{line}: {problem}" for file in files for line, problem in sorted(set(problems_in(file)))]
     if problems:
         print("\n".join(problems))
-        print(f"prose problems: {len(problems)}; see tools/lint/prose.py and docs/contributing.md", file=sys.stderr)
+        print(
+            f"prose problems: {len(problems)}; see tools/lint/prose.py and docs/internals/contributing.md",
+            file=sys.stderr,
+        )
     return 1 if problems else 0
 
 

@@ -1,6 +1,6 @@
 """The terms that prose and identifiers must not use, each with its standard replacement.
 
-Only unambiguous entries belong here. docs/contributing.md shows this table, and lists the ambiguous ones.
+Only unambiguous entries belong here. docs/internals/contributing.md shows this table, and lists the ambiguous ones.
 """
 
 import re

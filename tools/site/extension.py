@@ -25,9 +25,9 @@ def _complete_page(app: Sphinx, name: str, source: list[str]) -> None:
     match name:
         case "README":
             text += pages.navigation(text)
-        case "docs/decisions/README":
+        case "docs/internals/decisions/README":
             text += pages.decision_navigation()
-        case "docs/python-api":
+        case "docs/reference/python-api":
             text += pages.api_reference(text)
     source[0] = text
 

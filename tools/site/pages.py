@@ -28,7 +28,7 @@ def decision_navigation() -> str:
 
 
 def api_reference(page: str) -> str:
-    """Signatures and docstrings for the names in the tables of `docs/python-api.md`."""
+    """Signatures and docstrings for the names in the tables of `docs/reference/python-api.md`."""
     sections = ["\n## Reference\n"]
     for first, names in _TABLE_ROW.findall(page.partition("\n## Renamed names\n")[0]):
         if module := re.fullmatch(r"`(kajitori[\w.]*)`", first):

@@ -1,1 +1,1 @@
-"""Generates the files that Kajitori derives from upstream. `docs/upgrading-kubernetes.md` describes their use."""
+"""Generates the files that Kajitori derives from upstream. `docs/internals/upgrading-kubernetes.md` explains them."""

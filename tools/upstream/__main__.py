@@ -2,7 +2,7 @@
 
     ./run upstream [SOURCE_TREE [--preview API_TREE]] [--envoy-python PYTHON] [--check]
 
-The `_pb2` modules need no input. `docs/upgrading-kubernetes.md` describes the other files.
+The `_pb2` modules need no input. `docs/internals/upgrading-kubernetes.md` describes the other files.
 """
 
 import argparse

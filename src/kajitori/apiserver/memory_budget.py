@@ -1,4 +1,4 @@
-"""One budget for the memory that clients occupy in an API server process (docs/decisions/0030-memory-budget.md).
+"""One budget for the memory that clients occupy in a process (docs/internals/decisions/0030-memory-budget.md).
 
 Connections hold memory while they wait for their client: unfinished requests and unsent responses. That cannot be
 rejected in advance, so the connections that have made no progress for longest are evicted when the budget is exceeded.

@@ -1,4 +1,4 @@
-"""A worker's view of the other processes of its API server (docs/decisions/0025-api-server-processes.md).
+"""A worker's view of the other processes of its API server (docs/internals/decisions/0025-api-server-processes.md).
 
 Every worker serves requests from its own watch cache. The first one also does the work that a server does only once.
 Workers call each other through the main process, whose side is `workers/call_router.py`.

@@ -1,4 +1,4 @@
-"""Generates the reference of the command line in docs/configuration.md from the commands themselves."""
+"""Generates the reference of the command line in docs/reference/configuration.md from the commands themselves."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence

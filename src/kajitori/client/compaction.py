@@ -1,6 +1,6 @@
 """Makes cached objects share their equal parts: the pods of a ReplicaSet differ only in a few names and times.
 
-See docs/decisions/0026-shared-sub-documents.md.
+See docs/internals/decisions/0026-shared-sub-documents.md.
 """
 
 import sys

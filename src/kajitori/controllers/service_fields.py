@@ -1,4 +1,4 @@
-"""The class of every field and well-known annotation of a Service; docs/load-balancers.md prints the table."""
+"""The class of every field and well-known annotation of a Service; docs/guides/load-balancers.md prints the table."""
 
 from collections.abc import Iterator
 from fnmatch import fnmatchcase

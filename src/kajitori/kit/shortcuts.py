@@ -1,4 +1,4 @@
-"""The switch for shortcuts: faster ways to the same result as a plain way. docs/shortcuts.md lists their gains.
+"""The switch for shortcuts: faster ways to the same result as a plain way. docs/internals/shortcuts.md lists them.
 
 The variable is read once. Child processes inherit it, so it holds for every component of a cluster.
 """

@@ -1,4 +1,4 @@
-"""Generates the reference of the checks, for docs/why-checks.md."""
+"""Generates the reference of the checks, for docs/reference/why-checks.md."""
 
 import re
 from collections.abc import Iterator

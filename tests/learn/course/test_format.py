@@ -79,7 +79,7 @@ def test_unusable_files_are_rejected_or_reported(tmp_path):
     assert "1 is also named 'a'" in problems[0] and problems[1].startswith("3: ")
 
 
-@pytest.mark.parametrize("page", ["writing-lessons.md", "ja/writing-lessons.md"])
+@pytest.mark.parametrize("page", ["guides/writing-lessons.md", "ja/writing-lessons.md"])
 def test_the_manual_has_a_valid_example_and_names_every_variable(page):
     manual = (ROOT / "docs" / page).read_text("utf-8")
     assert read_lesson(Path("a.yaml"), manual.split("```yaml\n")[1].partition("```")[0]).name == "jobs"

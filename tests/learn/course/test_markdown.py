@@ -96,7 +96,7 @@ def test_the_encoding_and_the_line_endings_do_not_matter(encoding, newline):
     assert replace(lesson, file=Path("a.md")) == read_lesson(Path("a.md"), text)
 
 
-@pytest.mark.parametrize("page", ["writing-lessons.md", "ja/writing-lessons.md"])
+@pytest.mark.parametrize("page", ["guides/writing-lessons.md", "ja/writing-lessons.md"])
 def test_the_manual_has_a_valid_example(page):
     manual = (ROOT / "docs" / page).read_text("utf-8")
     [step] = read_lesson(Path("jobs.md"), manual.split("````markdown\n")[1].partition("````")[0]).steps

@@ -67,7 +67,7 @@ def main(argv: list[str]) -> int:
     parser.add_argument("--cases", type=int, default=2000, help="requests for each row (default 2000)")
     parser.add_argument("--show", type=int, default=10, help="print this many differences (default 10)")
     parser.add_argument("--record", metavar="FILE", type=Path, help="keep upstream's responses in this file")
-    parser.add_argument("--write", action="store_true", help="write the table into docs/conformance.md")
+    parser.add_argument("--write", action="store_true", help="write the table into docs/reference/conformance.md")
     arguments = parser.parse_args(argv)
     if not arguments.source.is_file() and not (arguments.source / "kube-apiserver").is_file():
         parser.error(f"{arguments.source} is neither a recording nor a folder with kube-apiserver and etcd")

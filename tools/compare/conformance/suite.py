@@ -1,4 +1,4 @@
-"""Runs upstream's conformance suite against a new cluster of two nodes, and writes its table in `docs/conformance.md`.
+"""Runs upstream's conformance suite against two new nodes, and writes its table in `docs/reference/conformance.md`.
 
     ./run conformance E2E_TEST [--rootless] [--images DIRECTORY] [--focus REGEX] [-- OPTIONS OF UP]
 

@@ -1,5 +1,5 @@
 """The main process of an API server with several workers. It holds the listening sockets and SQLite, and serves no
-request itself (docs/decisions/0025-api-server-processes.md)."""
+request itself (docs/internals/decisions/0025-api-server-processes.md)."""
 
 import asyncio
 import logging

@@ -1,5 +1,5 @@
-"""The class of every field of KubeletConfiguration v1beta1. `kubelet` acts on these tables, and docs/nodes.md prints
-`FIELDS`."""
+"""The class of every field of KubeletConfiguration v1beta1. `kubelet` acts on these tables, and docs/guides/nodes.md
+prints `FIELDS`."""
 
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -57,7 +57,7 @@ def help(context: click.Context, command: tuple[str, ...]) -> None:
 @click.command(cls=Command, hidden=True)
 @click.pass_context
 def reference(context: click.Context) -> None:
-    """Print the command reference of docs/configuration.md."""
+    """Print the command reference of docs/reference/configuration.md."""
     root = context.find_root().command
     assert isinstance(root, click.Group)
     click.echo(markdown(root), nl=False)

@@ -1,6 +1,6 @@
 """Starts the components. The first time they are forks of the supervisor, and share the modules that most of them need.
 
-The design and its measurements are in docs/decisions/0027-forked-components.md.
+The design and its measurements are in docs/internals/decisions/0027-forked-components.md.
 """
 
 import gc

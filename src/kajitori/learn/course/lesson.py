@@ -1,4 +1,4 @@
-"""Reads a lesson from its YAML or Markdown file. `docs/writing-lessons.md` describes the format."""
+"""Reads a lesson from its YAML or Markdown file. `docs/guides/writing-lessons.md` describes the format."""
 
 import re
 from collections.abc import Iterator, Mapping

@@ -1,4 +1,4 @@
-"""Converts a lesson in Markdown to the fields of one in YAML. `docs/writing-lessons.md` describes the format.
+"""Converts a lesson in Markdown to the fields of one in YAML. `docs/guides/writing-lessons.md` describes the format.
 
 Only front matter, headings and code fences are parsed. The text between them is passed on as written.
 """

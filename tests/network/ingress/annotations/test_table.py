@@ -87,7 +87,7 @@ def test_an_invalid_value_closes_the_ingress_or_is_reported() -> None:
 
 
 def test_the_manual_prints_the_table() -> None:
-    page = (Path(__file__).parents[4] / "docs/ingress-annotations.md").read_text()
+    page = (Path(__file__).parents[4] / "docs/reference/ingress-annotations.md").read_text()
     assert table.markdown() in page, "run ./run reference"
 
 

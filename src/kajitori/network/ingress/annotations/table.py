@@ -1,4 +1,4 @@
-"""Every annotation of ingress-nginx 1.15, each in exactly one class. `docs/ingress-annotations.md` prints them."""
+"""Every annotation of ingress-nginx 1.15, each in one class. `docs/reference/ingress-annotations.md` prints them."""
 
 from dataclasses import dataclass
 from enum import Enum
