@@ -136,12 +136,19 @@ def test_a_joined_machine_has_the_ranges_of_its_cluster_and_settings_of_its_own(
     assert (record.http_port, record.disable) == (8080, ("ingress",))
 
 
+@pytest.fixture
+def as_root(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kajitori.app.commands.joining.join.is_root", lambda: True)
+
+
+@pytest.mark.usefixtures("as_root")
 def test_join_command_cannot_demote_a_server_to_a_worker(tmp_path: Path) -> None:
     write_record(Layout(tmp_path), ClusterRecord(joined_as="server", machine_ip="192.0.2.7"))
     with pytest.raises(CommandError, match="is a server of its cluster"):
         join(JoinOptions(data_dir=tmp_path, server=SERVER, token="abcdef.0123456789abcdef", ca="sha256:00"))
 
 
+@pytest.mark.usefixtures("as_root")
 def test_join_on_the_first_machine_does_not_suggest_removing_its_cluster(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     write_record(layout, ClusterRecord())
