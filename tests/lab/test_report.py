@@ -249,6 +249,6 @@ def test_only_pdf_needs_matplotlib(tmp_path, monkeypatch, capsys):
     monkeypatch.setitem(sys.modules, "matplotlib", None)
     (tmp_path / "e.yaml").write_text("nodes: [{}]\nworkload: [{}]\n")
     assert kajitori("lab", "run", tmp_path / "e.yaml", "--out", tmp_path, "--pdf") == 1
-    assert "pip install 'kajitori[lab]'" in capsys.readouterr().err
+    assert "kajitori[lab]" in capsys.readouterr().err
     assert kajitori("lab", "run", tmp_path / "e.yaml", "--out", tmp_path) == 0
     assert (tmp_path / "figures" / "nodes.svg").is_file()

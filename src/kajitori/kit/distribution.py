@@ -9,7 +9,10 @@ _FEDORA_NAMES = {
     "etcd-server": "etcd",
     "debian-archive-keyring": "debian-keyring",
     "apparmor": "apparmor-parser",
+    "uidmap": "shadow-utils",
 }
+_ARCH_NAMES = {"containernetworking-plugins": "cni-plugins", "iptables": "iptables-nft", "uidmap": "shadow"}
+_NOT_IN_ARCH = ("etcd-server", "mmdebstrap")
 
 
 def install_command(package: str, *, again: bool = False) -> str:
@@ -24,6 +27,8 @@ def install_command(package: str, *, again: bool = False) -> str:
     verb = "reinstall" if again else "install"
     if family & {"fedora", "rhel"}:
         return f"dnf {verb} {_FEDORA_NAMES.get(package, package)}"
+    if "arch" in family and package not in _NOT_IN_ARCH:
+        return f"pacman -S {_ARCH_NAMES.get(package, package)}"
     return f"{verb} your distribution's package for {package}"
 
 

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from kajitori.kit.clock import Clock, SystemClock
+from kajitori.kit.installation import extra_command
 from kajitori.storage.interface import CannotOpen, Storage
 
 
@@ -35,5 +36,5 @@ def _etcd(url: str, clock: Clock) -> Storage:
         from kajitori.storage.etcd import EtcdStorage
         from kajitori.storage.etcd_channel import EtcdAddress
     except ImportError as error:
-        raise CannotOpen(f"store {url!r}: {error.name} is missing: pip install 'kajitori[node]'") from error
+        raise CannotOpen(f"store {url!r}: {error.name} is missing: {extra_command('node')}") from error
     return EtcdStorage(EtcdAddress.parse(url), clock)

@@ -17,12 +17,19 @@ from kajitori.kit.distribution import install_command
         ({"ID": "ubuntu", "ID_LIKE": "debian"}, "apt-get install iproute2"),
         ({"ID": "fedora"}, "dnf install iproute"),
         ({"ID": "rocky", "ID_LIKE": "rhel centos fedora"}, "dnf install iproute"),
-        ({"ID": "arch"}, "install your distribution's package for iproute2"),
+        ({"ID": "arch"}, "pacman -S iproute2"),
+        ({"ID": "nixos"}, "install your distribution's package for iproute2"),
     ],
 )
 def test_the_fix_fits_the_distribution(monkeypatch: pytest.MonkeyPatch, release: dict[str, str], command: str) -> None:
     monkeypatch.setattr(platform, "freedesktop_os_release", lambda: release)
     assert install_command("iproute2") == command
+
+
+@pytest.mark.parametrize(("name", "command"), [("fedora", "dnf install shadow-utils"), ("arch", "pacman -S shadow")])
+def test_newuidmap_has_other_packages(monkeypatch: pytest.MonkeyPatch, name: str, command: str) -> None:
+    monkeypatch.setattr(platform, "freedesktop_os_release", lambda: {"ID": name})
+    assert install_command("uidmap") == command
 
 
 def test_the_cni_plugins_of_rpm_packages_are_found() -> None:

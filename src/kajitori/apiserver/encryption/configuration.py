@@ -7,6 +7,7 @@ from pathlib import Path
 from kajitori.apiserver.encryption.providers import KEYED, EncryptionUnavailable, Identity, Provider, WrongKey
 from kajitori.apiserver.store.documents import SEALED
 from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.kit.installation import extra_command
 
 _CORE = "core"
 _KMS = SEALED + b"kms:v2:"
@@ -241,5 +242,5 @@ def _keyed(kind: str, section: Section) -> Provider:
         return provider(name, key)
     except ImportError as error:
         raise BadConfiguration(
-            f"{section.file}: {section.place}: {kind} needs a package: pip install 'kajitori[secretbox]'"
+            f"{section.file}: {section.place}: {kind} needs a package: {extra_command('secretbox')}"
         ) from error

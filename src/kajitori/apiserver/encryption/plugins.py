@@ -8,6 +8,7 @@ from kajitori.apiserver.encryption.metrics import EncryptionMetrics
 from kajitori.apiserver.encryption.shared_seeds import SharedSeeds, SharingPlugin
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock
+from kajitori.kit.installation import extra_command
 
 if TYPE_CHECKING:  # the module needs gRPC
     from kajitori.apiserver.encryption.kms import KmsProvider
@@ -24,7 +25,7 @@ def kms_providers(
             from kajitori.apiserver.encryption.kms import KmsProvider
             from kajitori.apiserver.encryption.kms_service import GrpcPlugin
         except ImportError as error:
-            raise BadConfiguration(f"kms {settings.name}: needs a package: pip install 'kajitori[kms]'") from error
+            raise BadConfiguration(f"kms {settings.name}: needs a package: {extra_command('kms')}") from error
 
         def observe(method: str, duration_s: float, outcome: str) -> None:
             metrics.called(settings.name, method, duration_s, outcome)

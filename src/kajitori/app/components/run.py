@@ -20,6 +20,7 @@ from kajitori.kit import log
 from kajitori.kit.errors import CommandError
 from kajitori.kit.gc_pauses import logged_collections
 from kajitori.kit.held_modules import hold_modules
+from kajitori.kit.installation import extra_command
 from kajitori.kit.system import event_loop, signals
 from kajitori.upstream.features import use
 
@@ -72,7 +73,7 @@ def run_component(component: str, options: ComponentOptions) -> None:
         run = _runner(component, layout)
     except ImportError as error:
         raise CommandError(
-            f"{component} needs the Python package {error.name}: install it with `pip install 'kajitori[node]'`"
+            f"{component} needs the Python package {error.name}: install it with `{extra_command('node')}`"
         ) from error
     if component == "apiserver":
         sys.setswitchinterval(SWITCH_INTERVAL_S)

@@ -19,6 +19,7 @@ from kajitori.cluster.host.linux_features import require_linux
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.errors import CannotRun, CommandError
+from kajitori.kit.installation import extra_command
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.foreground import PassOn, running, signal_relay, temporary_directory
 from kajitori.sim.groups import Nodes, checked_nodes
@@ -108,7 +109,7 @@ def _members(folder: Path, count: int) -> "AbstractAsyncContextManager[LocalMemb
     try:
         from kajitori.cluster.etcd.local_members import local_members
     except ImportError as error:
-        raise CommandError(f"--etcd: {error.name} is missing: pip install 'kajitori[etcd]'") from error
+        raise CommandError(f"--etcd: {error.name} is missing: {extra_command('etcd')}") from error
     return local_members(folder / "etcd", count, SystemClock())
 
 

@@ -17,6 +17,7 @@ from kajitori.cluster.host.bundled_programs import envoy_finding, kubectl_findin
 from kajitori.cluster.reports import Finding
 from kajitori.kit.distribution import KEYRING, install_command
 from kajitori.kit.errors import CommandError
+from kajitori.kit.installation import extra_command
 
 CNI_FOLDERS = (Path("/usr/lib/cni"), Path("/opt/cni/bin"), Path("/usr/libexec/cni"))
 CNI_PLUGINS = ("bridge", "host-local", "loopback", "portmap")
@@ -143,7 +144,7 @@ def _python_packages() -> Finding:
     missing = [name for name in PYTHON_PACKAGES if not _has_module(name)]
     if not missing:
         return Finding("Python packages", "all")
-    return Finding("Python packages", f"{', '.join(missing)} not found", "pip install 'kajitori[node]'", fatal=True)
+    return Finding("Python packages", f"{', '.join(missing)} not found", extra_command("node"), fatal=True)
 
 
 def _has_module(name: str) -> bool:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from importlib.util import find_spec
 
 from kajitori.configuration.section import Section
+from kajitori.kit.installation import extra_command
 
 TIME, DEMAND = "time", "demand"
 Range = tuple[float, float]
@@ -45,7 +46,7 @@ def read_presentation(report: Section, *, pdf: bool) -> Presentation:
     report.only("metrics", "figures", "width", "height", "fontSize", "pdf")
     pdf = report.flag("pdf") or pdf
     if pdf and not find_spec("matplotlib"):
-        raise report.error("pdf", "figures as PDF need matplotlib: pip install 'kajitori[lab]'")
+        raise report.error("pdf", f"figures as PDF need matplotlib: {extra_command('lab')}")
     listed, usual = report.fields.get("figures") or [], Presentation()
     if not isinstance(listed, list):
         raise report.error("figures", "must be a list, such as [waiting, fragmentation]")
