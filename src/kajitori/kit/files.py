@@ -51,3 +51,8 @@ def private_copy(content: bytes) -> Iterator[Path]:
         yield Path(name)
     finally:
         Path(name).unlink()
+
+
+def reset_umask() -> None:
+    """Use the umask of a system service. The shell's would decide the mode of `/` and of volumes in containers."""
+    os.umask(0o022)

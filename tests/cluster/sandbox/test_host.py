@@ -1,11 +1,10 @@
-"""The requirements of a sandbox: subordinate ids, user namespaces, cgroups and DNS settings."""
+"""The requirements of a sandbox: subordinate ids, user namespaces and cgroups."""
 
 from pathlib import Path
 
 import pytest
 
 from kajitori.cluster.sandbox import cgroups
-from kajitori.cluster.sandbox.network import resolv_conf
 from kajitori.cluster.sandbox.requirements import subordinate_ids, user_namespaces
 
 
@@ -64,7 +63,3 @@ def test_version_1_needs_every_hierarchy(tmp_path: Path) -> None:
     (tmp_path / "cpu,cpuacct").mkdir()
     assert cgroups.parents(memberships, write(tmp_path, {"memory/b/cgroup.procs": ""})) == cgroups.NOT_DELEGATED
     assert len(cgroups.parents(memberships, write(tmp_path, {"cpu,cpuacct/a/cgroup.procs": ""})).own) == 2
-
-
-def test_the_hosts_search_domains_are_kept() -> None:
-    assert resolv_conf("nameserver 127.0.0.53\n\nsearch corp.test\n") == "nameserver 10.0.2.3\nsearch corp.test\n"

@@ -12,7 +12,7 @@ from kajitori.app.commands.options import UpOptions
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir
-from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.locks import is_running, is_starting
 from kajitori.cluster.datadir.record import ClusterRecord, read_record
 from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
 from kajitori.cluster.sandbox import registry
@@ -60,7 +60,7 @@ def enter_new(root: Path, name: str, has_nodes: Callable[[], bool]) -> None:
     layout, clusters = Layout(root), clusters_dir()
     if this_sandbox():
         return
-    if name:
+    if name and registry.registered(clusters).get(root) != name:  # otherwise, another `up` may be writing there
         data_dir.reject_foreign(layout)
         data_dir.make(layout, with_runtime=False)
         registry.register(clusters, root, name)
@@ -112,7 +112,7 @@ def _run(layout: Layout, *, stops: bool = False) -> NoReturn:
 
 def _remove_unused(layout: Layout) -> None:
     """After a purge, and after a first `up` that was rejected."""
-    if data_dir.is_ours(layout):
+    if data_dir.is_ours(layout) or is_starting(layout):
         return
     if connection := connect(layout.sandbox):
         connection.close()

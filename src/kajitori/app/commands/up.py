@@ -1,8 +1,10 @@
 """`kajitori up` checks the options and the host, prepares the data directory, and starts the supervisor."""
 
 import json
+import os
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,24 +20,58 @@ from kajitori.cluster.datadir import data_dir, restore_commit
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir
-from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.locks import hold_start, is_running
 from kajitori.cluster.datadir.network_options import checked_domain
 from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, Role, require_record, write_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.etcd.member import member_address, member_name, peer_url, permit_birth
 from kajitori.cluster.host.linux_features import require_linux
-from kajitori.cluster.host.service_unit import Service
+from kajitori.cluster.host.service_unit import WITHIN_SERVICE, Service
 from kajitori.cluster.sandbox.registry import registered
 from kajitori.configuration.option import renewed
-from kajitori.kit.console import warn
+from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
+from kajitori.kit.system.locks import locked_directory
 from kajitori.upstream.features import use
+
+READY_LIMIT_S, READY_CHECK_S = 300.0, 0.5
 
 
 def up(options: UpOptions, *, in_place: bool = False) -> None:
     """See `start` for `in_place`."""
     layout = Layout(options.data_dir)
+    # The `up` that has started the service holds the lock.
+    with nullcontext(False) if os.environ.get(WITHIN_SERVICE) else hold_start(layout) as has_waited:
+        if has_waited and _runs_as_wanted(layout, options):
+            _await_other_start(layout, wait=options.wait)
+        else:
+            _up(layout, options, in_place=in_place)
+
+
+def _runs_as_wanted(layout: Layout, options: UpOptions) -> bool:
+    if not options.detach or (options.source, options.service, options.secure_defaults) != (None, None, None):
+        return False
+    before = stored_record(layout)
+    if before is None or not is_running(layout):
+        return False
+    wanted = record_of(options, before)
+    has_flags = all(set(getattr(wanted, name)) == set(getattr(before, name)) for name in FLAG_FIELDS)
+    return has_flags and replace(wanted, **{name: getattr(before, name) for name in FLAG_FIELDS}) == before
+
+
+def _await_other_start(layout: Layout, *, wait: bool) -> None:
+    from kajitori.app.commands.status import cluster_status
+
+    deadline_s = time.monotonic() + READY_LIMIT_S
+    while wait and not (status := cluster_status(layout.root)).healthy:
+        if not status.running or time.monotonic() > deadline_s:
+            raise CommandError(f"the cluster in {layout.root} has not become ready: see `kajitori status`")
+        time.sleep(READY_CHECK_S)
+    progress(f"the other `kajitori up` has started the cluster; kubeconfig: {layout.kubeconfig}")
+
+
+def _up(layout: Layout, options: UpOptions, *, in_place: bool) -> None:
     if options.source is not None:
         _up_from(layout, options.source, options)
         return
@@ -50,8 +86,8 @@ def up(options: UpOptions, *, in_place: bool = False) -> None:
 
         change_nodes(layout, before, record)
         return
-    record = _as_one_of_several(layout, record, options)
-    with ThreadPoolExecutor(1) as beside:  # the checks mostly wait for other programs
+    with _reserving_ports(layout), ThreadPoolExecutor(1) as beside:  # the checks mostly wait for other programs
+        record = _as_one_of_several(layout, record, options)
         admin_key = beside.submit(new_person_key).result if before is None else new_person_key
         _check(layout, record)
         record = _prepare(layout, before, record, admin_key, secure_defaults=options.secure_defaults)
@@ -84,6 +120,12 @@ def _require_system(record: ClusterRecord) -> None:
         require_linux("--store etcd", "use `--store sqlite`")
     if record.apiserver_processes > 1:
         require_linux("--apiserver-processes")
+
+
+def _reserving_ports(layout: Layout) -> AbstractContextManager[None]:
+    """Other new clusters must not choose their ports until this one has stored its own."""
+    is_new = not os.path.lexists(layout.record) and registered(clusters_dir()).get(layout.root)
+    return locked_directory(clusters_dir()) if is_new else nullcontext()
 
 
 def _as_one_of_several(layout: Layout, record: ClusterRecord, options: UpOptions) -> ClusterRecord:

@@ -21,7 +21,7 @@ from kajitori.storage.interface import StorageError
 
 def reject_existing(layout: Layout) -> None:
     """Raises CommandError unless the data directory is new or empty."""
-    if any(path != layout.sandbox.root for path in data_dir.entries(layout)):
+    if any(path not in (layout.sandbox.root, layout.start_lock) for path in data_dir.entries(layout)):
         raise CommandError(
             f"--from needs a new cluster, but {layout.root} is not empty: choose another --name or --data-dir. To "
             "start an existing copy again, omit --from"

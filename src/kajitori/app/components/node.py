@@ -38,6 +38,7 @@ from kajitori.cluster.sandbox.control import host_socket
 from kajitori.images.distribution import take_over_images
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.errors import CommandError
+from kajitori.kit.files import reset_umask
 from kajitori.kit.health import Health
 from kajitori.kit.services import run_until
 from kajitori.kubelet.images.peer_images import PeerImages
@@ -83,6 +84,7 @@ def enter(options: ComponentOptions) -> None:
     """
     if not options.node:
         raise CommandError("the node's name is missing: pass --node NAME")
+    reset_umask()
     try:
         enter_netns(netns_of(require_record(Layout(options.data_dir)).number_of(options.node)))
         take_hostname(options.node)

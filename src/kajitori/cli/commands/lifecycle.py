@@ -23,6 +23,7 @@ from kajitori.cli.options.shared import (
 )
 from kajitori.cluster.datadir.options import CLUSTER, sections
 from kajitori.kit.console import progress
+from kajitori.kit.files import reset_umask
 from kajitori.kit.system.support import HAS_CONTAINERS
 
 _STORED: tuple[OwnOptions | OptionTable, ...] = (OwnOptions(sections()), APISERVER, CONTROLLERS_OF_CLUSTER, PROXY)
@@ -72,6 +73,7 @@ def up(**options: Any) -> None:
     if options["source"] is not None and given.setdefault("nodes", 0):
         raise click.UsageError("--from: a copy cannot have real nodes; omit --nodes, or use --simulated-nodes")
     chosen = UpOptions(given=given, name=selection().name, **options)
+    reset_umask()
     if HAS_CONTAINERS:
         from kajitori.app.commands.sandboxed import enter_for_up
 

@@ -69,10 +69,14 @@ def _process(component: ComponentStatus) -> str:
     return f"pid {component.pid} since {since}{restarts}"
 
 
-@click.command(cls=Command, examples=("kajitori doctor",))
+@click.command(cls=Command, examples=("kajitori doctor", "kajitori doctor --start-pod"))
 @data_dir_option
+@click.option("--start-pod", is_flag=True, help="Also run a pod in a temporary cluster, and resolve names in it.")
+@click.option(
+    "--resolve", metavar="NAME", help="External name for that pod; implies --start-pod. [default: example.com]"
+)
 @output_option
-def doctor(data_dir: Path, output: str) -> None:
+def doctor(data_dir: Path, start_pod: bool, resolve: str | None, output: str) -> None:
     """Check whether this host can run nodes, and suggest fixes.
 
     The exit code is 1 if a failed check prevents nodes from running.
@@ -81,6 +85,10 @@ def doctor(data_dir: Path, output: str) -> None:
     from kajitori.app.commands.doctor import findings as run_findings
 
     findings = run_findings(data_dir)
+    if (start_pod or resolve) and not any(finding.fatal for finding in findings):
+        from kajitori.app.commands.doctor_pod import pod_findings
+
+        findings += pod_findings(resolve or "example.com")
     fatal = sum(finding.fatal for finding in findings)
     if output == "json":
         print_json({"checks": [asdict(finding) for finding in findings], "healthy": not fatal})

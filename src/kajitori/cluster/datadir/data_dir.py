@@ -50,7 +50,7 @@ def has_run(layout: Layout) -> bool:
 
 def reject_foreign(layout: Layout) -> None:
     """Raises CommandError for a directory with files of other programs. Volumes of an earlier cluster may be there."""
-    found = [path for path in entries(layout) if path != layout.sandbox.root]
+    found = [path for path in entries(layout) if path not in (layout.sandbox.root, layout.start_lock)]
     if layout.volumes.is_dir() and all(path.name.startswith(_OF_VOLUMES) for path in volume_directories(layout)):
         found.remove(layout.volumes)
     if layout.lock in found:  # a restore was killed

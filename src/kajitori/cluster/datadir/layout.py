@@ -95,6 +95,11 @@ class Layout:
         return self.root / "lock"
 
     @property
+    def start_lock(self) -> Path:
+        """It exists while `up` runs."""
+        return self.root / "lock.up"
+
+    @property
     def supervisor_pid(self) -> Path:
         return self.root / "supervisor.pid"
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system.locks import holder_of, lock, open_lock_file
 
@@ -62,6 +63,30 @@ def lock_data_dir(layout: Layout) -> int:
             "see `kajitori status`, or stop it with `kajitori down`"
         )
     return taken
+
+
+@contextlib.contextmanager
+def hold_start(layout: Layout) -> Iterator[bool]:
+    """Let one `up` at a time prepare and start the cluster. Yields whether this one had to wait. Directories that are
+    created for the lock are removed again if they stay empty."""
+    missing = [path for path in (layout.root, *layout.root.parents) if not os.path.lexists(path)]
+    owner, taken, has_waited = os.getpid(), None, False
+    with contextlib.suppress(CommandError):  # `up` explains what is wrong with the directory
+        while isinstance(taken := _lock(layout.start_lock, None), str):
+            if layout.foreground_pid.exists() and is_running(layout):  # that `up` never returns
+                break
+            if not has_waited:
+                progress(f"waiting for another `kajitori up`, which is starting the cluster in {layout.root}")
+            has_waited = True
+    try:
+        yield has_waited
+    finally:
+        if isinstance(taken, int) and os.getpid() == owner:  # the supervisor and the components are forks
+            with contextlib.suppress(OSError):
+                layout.start_lock.unlink()
+                for path in missing:
+                    path.rmdir()
+            os.close(taken)
 
 
 def lock_host(layout: Layout) -> int:
@@ -123,6 +148,10 @@ def remove_host_lock() -> None:
 def is_running(layout: Layout) -> bool:
     """Whether a supervisor holds the data directory."""
     return _holder(layout.lock) is not None
+
+
+def is_starting(layout: Layout) -> bool:
+    return _holder(layout.start_lock) is not None
 
 
 def require_running(layout: Layout) -> None:

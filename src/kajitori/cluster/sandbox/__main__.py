@@ -23,9 +23,11 @@ from pathlib import Path
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.sandbox import FACTS, Facts
 from kajitori.cluster.host.open_files import open_as_many_files_as_allowed
-from kajitori.cluster.sandbox import cgroups, mounts, network, peers
+from kajitori.cluster.sandbox import cgroups, mounts, network, peers, resolvers
 from kajitori.cluster.sandbox.registry import unregister
+from kajitori.cluster.sandbox.relay import Tasks
 from kajitori.cluster.sandbox.server import Server
+from kajitori.kit.files import reset_umask
 from kajitori.kit.linux import pidfd_open
 from kajitori.kit.mounts import MS_REC, mount, remove_tree
 from kajitori.kit.process_identity import identify, write_identity
@@ -51,14 +53,17 @@ def _be_first_process(layout: Layout, clusters: Path, own: cgroups.Cgroups) -> N
     mount("proc", Path("/proc"), "proc")
     # Threads have namespaces of their own. This one keeps the host's network and files.
     host = ThreadPoolExecutor(1, "host")
-    resolv_conf = host.submit(network.read_resolv_conf).result()
+    host.submit(int).result()  # starts the thread
     _unshare(_MOUNT | _NET)
     netns = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     slirp = host.submit(network.start_slirp, netns)
-    mounts.isolate(layout, own.own, resolv_conf, is_root=not in_user_namespace())
+    mounts.isolate(layout, own.own, is_root=not in_user_namespace())
+    dns = resolvers.Resolvers(host)
+    dns.update()
     FACTS.write_text(json.dumps(asdict(Facts(str(layout.root), own.missing))))
     server = Server(layout.sandbox, host, netns, slirp.result())
-    from_pods, listener = peers.listen(), socket.socket(socket.AF_UNIX)
+    from_pods, queries = peers.listen(), resolvers.listen()
+    listener = socket.socket(socket.AF_UNIX)
     with short_path(layout.sandbox.socket) as path:
         listener.bind(path)
     listener.listen()
@@ -66,9 +71,10 @@ def _be_first_process(layout: Layout, clusters: Path, own: cgroups.Cgroups) -> N
     os.dup2(2, 1)
 
     async def serve() -> None:
-        relay = asyncio.create_task(peers.serve_peers(from_pods, host, clusters))
-        await server.run(listener)
-        relay.cancel()
+        with Tasks() as relays:
+            relays.start(peers.serve_peers(from_pods, host, clusters))
+            relays.start(dns.run(queries))
+            await server.run(listener)
 
     asyncio.run(serve())
 
@@ -95,6 +101,7 @@ def main() -> None:
     options = parser.parse_args()
     layout, own = Layout(options.data_dir), cgroups.Cgroups({})
     open_as_many_files_as_allowed()
+    reset_umask()
     os.chdir("/")
     try:
         owners = [pidfd_open(options.owner)] if options.owner else []

@@ -25,7 +25,7 @@ _SHOWN: Mapping[str, Callable[[str], bool]] = {
 _BELOW_SYS = ("kernel/security", "fs/selinux", "fs/bpf")
 
 
-def isolate(layout: Layout, cgroups: Mapping[Path, Path], resolv_conf: str, *, is_root: bool) -> None:
+def isolate(layout: Layout, cgroups: Mapping[Path, Path], *, is_root: bool) -> None:
     """Call this in new mount, network and cgroup namespaces. `cgroups` is `Cgroups.own`. Raises OSError."""
     _keep_originals()
     for directory in PRIVATE_DIRECTORIES:
@@ -33,7 +33,6 @@ def isolate(layout: Layout, cgroups: Mapping[Path, Path], resolv_conf: str, *, i
     for name in ("net.d", "bin"):
         (layout.sandbox.cni / name).mkdir(parents=True, exist_ok=True)
     Path("/etc/cni").symlink_to(layout.sandbox.cni)
-    Path("/etc/resolv.conf").write_text(resolv_conf)
     _replace_sys(cgroups, is_root=is_root)
     mount("none", Path("/"), flags=MS_SHARED | MS_REC)
 

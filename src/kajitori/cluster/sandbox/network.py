@@ -2,26 +2,24 @@
 
 import os
 import subprocess
-from pathlib import Path
+from collections.abc import Iterable
 
 RANGE = "10.0.2.0/24"
 ADDRESS = "10.0.2.100"
 """The address that slirp4netns gives to the sandbox."""
-_RESOLVER = "10.0.2.3"
-"""slirp4netns passes queries to this address on to the host's present DNS server."""
 _MTU = 65520
 
 
-def resolv_conf(of_host: str) -> str:
-    kept = (line for line in of_host.splitlines() if line.split()[:1] in (["search"], ["domain"], ["options"]))
-    return "".join(f"{line}\n" for line in (f"nameserver {_RESOLVER}", *kept))
-
-
-def read_resolv_conf() -> str:
-    try:
-        return resolv_conf(Path("/etc/resolv.conf").read_text(errors="replace"))
-    except OSError:
-        return resolv_conf("")
+def redirect(name: str, rules: Iterable[str]) -> None:
+    """Apply destination NAT to the sandbox's own traffic and to that of its nodes and pods. Raises OSError."""
+    table = f"""table ip sandbox-{name} {{
+      chain targets {{ {"; ".join(rules)}; }}
+      chain prerouting {{ type nat hook prerouting priority -110; jump targets; }}
+      chain output {{ type nat hook output priority -110; jump targets; }}
+    }}
+    """
+    if subprocess.run(("nft", "-f", "-"), input=table, text=True, check=False).returncode:
+        raise OSError("nft rejected the sandbox's rules")
 
 
 def start_slirp(netns: int) -> int:

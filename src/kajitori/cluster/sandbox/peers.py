@@ -2,33 +2,24 @@
 
 import asyncio
 import socket
-import subprocess
 from concurrent.futures import Executor
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.sandbox import HOST_ADDRESS
 from kajitori.cluster.sandbox.control import connect
-from kajitori.cluster.sandbox.network import ADDRESS
+from kajitori.cluster.sandbox.network import ADDRESS, redirect
 from kajitori.cluster.sandbox.registry import registered
 from kajitori.cluster.sandbox.relay import connected, relay_tcp
 
 _PORT = 1
 """No Service or pod is likely to want it."""
 _SO_ORIGINAL_DST = 80
-_RULES = f"""\
-table ip sandbox {{
-  chain peers {{ ip daddr {HOST_ADDRESS} meta l4proto tcp dnat to {ADDRESS}:{_PORT}; }}
-  chain prerouting {{ type nat hook prerouting priority -110; jump peers; }}
-  chain output {{ type nat hook output priority -110; jump peers; }}
-}}
-"""
 
 
 def listen() -> socket.socket:
     """The socket that receives all connections to `HOST_ADDRESS`. Raises OSError."""
-    if subprocess.run(("nft", "-f", "-"), input=_RULES, text=True, check=False).returncode:
-        raise OSError("nft rejected the sandbox's rules")
+    redirect("peers", [f"ip daddr {HOST_ADDRESS} meta l4proto tcp dnat to {ADDRESS}:{_PORT}"])
     listener = socket.create_server((ADDRESS, _PORT), backlog=socket.SOMAXCONN)
     listener.setblocking(False)
     return listener

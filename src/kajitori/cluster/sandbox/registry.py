@@ -40,6 +40,8 @@ def register(clusters: Path, data_dir: Path, name: str = "") -> None:
         clusters.mkdir(mode=0o700, parents=True, exist_ok=True)
         try:
             link.symlink_to(data_dir)
+        except FileExistsError:  # another command was faster
+            return register(clusters, data_dir, name)
         except FileNotFoundError:
             if clusters.exists():  # otherwise, the end of the last other cluster has just removed it
                 raise

@@ -16,18 +16,18 @@ Connect = Callable[[socket.socket], Awaitable[socket.socket]]
 """Opens the other side for an accepted connection. Raises OSError."""
 
 
-async def connected(unused: socket.socket, address: str, port: int) -> socket.socket:
+async def connected(unused: socket.socket, *address: object) -> socket.socket:
     """Connect a new socket, or close it. Raises OSError."""
     try:
         unused.setblocking(False)
-        await asyncio.get_running_loop().sock_connect(unused, (address, port))
+        await asyncio.get_running_loop().sock_connect(unused, address)
     except BaseException:
         unused.close()
         raise
     return unused
 
 
-class _Tasks:
+class Tasks:
     """Tasks that end with the listener."""
 
     def __init__(self) -> None:
@@ -37,7 +37,7 @@ class _Tasks:
         self.running.add(task := asyncio.create_task(work))
         task.add_done_callback(self.running.discard)
 
-    def __enter__(self) -> "_Tasks":
+    def __enter__(self) -> "Tasks":
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -48,7 +48,7 @@ class _Tasks:
 async def relay_tcp(listener: socket.socket, connect: Connect) -> None:
     """Runs until cancelled, and then closes its connections."""
     loop = asyncio.get_running_loop()
-    with _Tasks() as tasks:
+    with Tasks() as tasks:
         while True:
             try:
                 client, _ = await loop.sock_accept(listener)
@@ -89,7 +89,7 @@ async def relay_udp(listener: socket.socket, open_socket: Callable[[], Awaitable
         finally:
             del servers[client]
 
-    with _Tasks() as tasks:
+    with Tasks() as tasks:
         while True:
             with suppress(OSError):
                 datagram, client = await loop.sock_recvfrom(listener, 65535)

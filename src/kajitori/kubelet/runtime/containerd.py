@@ -27,6 +27,7 @@ from kajitori.kubelet.runtime.containerd_config import (
 from kajitori.kubelet.runtime.ctr import ctr_command, major_version
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure, RuntimeUnavailable
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, host_architecture, pause_archive, sandbox_image
+from kajitori.kubelet.runtime.without_cgroups import runtime_script
 
 logger = logging.getLogger(__name__)
 
@@ -58,6 +59,8 @@ class Containerd:
         failures = 0
         while True:
             self._protect_state()
+            if not self._config.has_cgroups:
+                replace_file(self._config.runtime_script, runtime_script(self._config.runtime_binary), 0o700)
             began_s = self._clock.monotonic()
             identity = self.running or self._start()
             await process_exit(identity.pid)

@@ -42,6 +42,11 @@ class ContainerdConfig:
         return self.state / "containerd.sock"
 
     @property
+    def runtime_script(self) -> Path:
+        """Replaces `runtime_binary` on a node without cgroups."""
+        return self.state / "runc-without-cgroups"
+
+    @property
     def pid_file(self) -> Path:
         return self.state / "containerd.pid"
 
@@ -181,7 +186,7 @@ disabled_plugins = [
       runtime_type = "io.containerd.runc.v2"
 
       [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
-        BinaryName = {quoted(config.runtime_binary)}
+        BinaryName = {quoted(config.runtime_binary if config.has_cgroups else config.runtime_script)}
 {cgroup_setting(config)}
 
 {added}

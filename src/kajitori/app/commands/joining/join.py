@@ -31,6 +31,7 @@ from kajitori.cluster.sandbox.registry import is_named
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
+from kajitori.kit.files import reset_umask
 from kajitori.kit.system.users import is_root
 
 DEATH_LIMIT_S, DEATH_LOOK_S = 90.0, 5.0
@@ -43,6 +44,7 @@ def join(options: JoinOptions) -> None:
             "a named or rootless cluster cannot join another, because other machines cannot reach its network: run "
             "this as root, without KAJITORI_NAME"
         )
+    reset_umask()
     before = read_record(layout)
     if not options.server:
         _start_again(layout, before, options)

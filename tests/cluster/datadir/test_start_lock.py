@@ -1,0 +1,25 @@
+"""One `up` at a time starts a cluster."""
+
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from kajitori.cluster.datadir import locks
+from kajitori.cluster.datadir.data_dir import reject_foreign
+from kajitori.cluster.datadir.layout import Layout
+
+
+def test_the_second_waits_for_the_first(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    layout, first = Layout(tmp_path), ExitStack()
+    assert not first.enter_context(locks.hold_start(layout))
+    monkeypatch.setattr(locks, "progress", lambda _: first.close())
+    with locks.hold_start(layout) as has_waited:
+        assert has_waited
+        assert locks.is_starting(layout)
+
+
+def test_a_rejected_start_leaves_no_directory(tmp_path: Path) -> None:
+    with locks.hold_start(layout := Layout(tmp_path / "state" / "kajitori")):
+        reject_foreign(layout)
+    assert list(tmp_path.iterdir()) == []
