@@ -86,7 +86,7 @@ def doctor(data_dir: Path, start_pod: bool, resolve: str | None, output: str) ->
 
     findings = run_findings(data_dir)
     if (start_pod or resolve) and not any(finding.fatal for finding in findings):
-        from kajitori.app.commands.doctor_pod import pod_findings
+        from kajitori.app.test_cluster.doctor_pod import pod_findings
 
         findings += pod_findings(resolve or "example.com")
     fatal = sum(finding.fatal for finding in findings)

@@ -42,7 +42,7 @@ def pod_findings(external_name: str) -> Iterator[Finding]:
 
 
 def _kubectl(layout: Layout, *arguments: str, stdin: str = "") -> str:
-    command = (kubectl_path(), f"--kubeconfig={layout.kubeconfig}", f"--cache-dir={layout.root}/cache", *arguments)
+    command = (str(kubectl_path()), f"--kubeconfig={layout.kubeconfig}", f"--cache-dir={layout.root}/cache", *arguments)
     done = subprocess.run(command, input=stdin, capture_output=True, text=True)
     if done.returncode:
         raise CommandError(done.stderr.strip())
