@@ -1,5 +1,6 @@
 """Checks docs/internals/architecture.md: every package has its paragraph, and every path in it exists."""
 
+import ast
 import re
 from graphlib import TopologicalSorter
 from pathlib import Path
@@ -16,6 +17,13 @@ PAGE = (ROOT / "docs/internals/architecture.md").read_text()
 def test_every_package_has_a_paragraph():
     packages = {path.parent.name for path in PACKAGE.glob("*/__init__.py")}
     assert packages == set(re.findall(r"^\*\*(\w+)\*\*", PAGE, re.MULTILINE))
+
+
+def test_every_package_docstring_names_its_main_modules():
+    for file in (*PACKAGE.glob("*/__init__.py"), *PACKAGE.glob("cluster/*/__init__.py")):
+        named = set(re.findall(r"`(\w+)", ast.get_docstring(ast.parse(file.read_text("utf-8")))))
+        modules = {path.stem for path in file.parent.glob("[!_]*")}
+        assert named & modules, file
 
 
 def test_every_documented_path_exists():

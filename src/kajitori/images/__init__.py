@@ -1,1 +1,5 @@
-"""Images without a registry: built from a Dockerfile or an image.toml, and loaded into the nodes."""
+"""Images without a registry: built from a Dockerfile or an image.toml, and loaded into the nodes.
+
+`build_command` chooses between `build` (image.toml) and `dockerfile_build`. `load` imports archives, and `management`
+lists, saves and removes images.
+"""
