@@ -103,9 +103,16 @@ def test_quoted_error_messages_exist():
         assert fragments and {fragment for fragment in fragments if fragment not in literals} == set()
 
 
-def test_the_readme_links_to_every_page():
-    linked = {target for target, _ in LINK.findall((ROOT / "README.md").read_text())}
-    assert {page.relative_to(ROOT).as_posix() for page in ROOT.glob("docs/[!j]*/*.md")} - linked == set()
+def test_the_index_links_to_every_page():
+    docs = ROOT / "docs"
+    linked = {docs / target for target, _ in LINK.findall((docs / "README.md").read_text())}
+    assert set(docs.glob("*/*.md")) - set(docs.glob("ja/*")) - linked == set()
+
+
+@pytest.mark.parametrize("figure", ["290", "1.2", "0.18", "3.7"])
+def test_the_readmes_quote_the_benchmarks(figure):
+    for page in ("README.md", "README.ja.md", "docs/reference/performance.md"):
+        assert figure in re.findall(r"([\d.]+)(?: MB| s\b|秒)", (ROOT / page).read_text()), page
 
 
 def test_the_definitions_of_images_can_be_built(tmp_path):

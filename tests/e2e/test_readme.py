@@ -26,17 +26,18 @@ def blocks(page: str) -> list[list[str]]:
 
 
 def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path: Path) -> None:
-    install, _for_all_users, quick_start = blocks("README.md")
+    trial, install, quick_start = blocks("README.md")
     assert blocks("README.ja.md") == blocks("README.md")
     # The machine has no network, so it uses this checkout and environment. `./run test` would run this test again.
     instead = {
         "git clone https://git.example.com/kajitori.git && cd kajitori": f"cd {shlex.quote(str(ROOT))}",
-        ". .venv/bin/activate": f". {shlex.quote(sys.prefix)}/bin/activate",
+        trial[0]: trial[0].replace("uvx --from git+https://git.example.com/kajitori.git ", f"{sys.prefix}/bin/"),
+        'pipx install ".[node]"': f". {shlex.quote(sys.prefix)}/bin/activate",
         "./run demo": "url=$(./run demo | tail -n 1); curl -fsS --resolve notes.localhost:80:127.0.0.1 $url",
         "./run test": f"./run e2e -p no:cacheprovider --basetemp {tmp_path}/tests {FIRST_TEST}",
         "kajitori dashboard": "coproc kajitori dashboard; head -n 1 <&${COPROC[0]}; kill $COPROC_PID",
     }
-    commands = [*install, *quick_start]
+    commands = [*trial, *install, *quick_start]
     assert set(instead) <= set(commands)
     for definition in NOTES.glob("*/image.toml"):
         subprocess.run([sys.executable, "-m", "kajitori", "image", "build", definition], check=True)

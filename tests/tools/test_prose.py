@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tools.lint.prose import faults_in, main, texts_of
-from tools.lint.terminology import IDENTIFIER_TERMS, TERMS, avoided_terms, markdown
+from tools.lint.terminology import TERMS, avoided_terms
 
 
 @pytest.mark.parametrize(
@@ -91,8 +91,3 @@ def test_names_comments_and_generated_settings_are_checked(tmp_path, monkeypatch
     Path(path).parent.mkdir(parents=True)
     Path(path).write_text(source)
     assert main([path]) == code
-
-
-@pytest.mark.parametrize("terms", [TERMS, IDENTIFIER_TERMS])
-def test_the_contributor_page_shows_the_terms(terms):
-    assert markdown(terms) in (Path(__file__).parents[2] / "docs/internals/contributing.md").read_text()

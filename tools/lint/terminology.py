@@ -1,10 +1,10 @@
 """The terms that prose and identifiers must not use, each with its standard replacement.
 
-Only unambiguous entries belong here. docs/internals/contributing.md shows this table, and lists the ambiguous ones.
+Only unambiguous entries belong here.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 
@@ -84,7 +84,3 @@ def avoided_in_name(name: str, path: str) -> Term | None:
             if not (places and re.search(places, path)):
                 return term
     return None
-
-
-def markdown(terms: Sequence[Term] = TERMS) -> str:
-    return "\n".join(["| write | instead of |", "|---|---|", *(f"| {t.standard} | `{t.avoided}` |" for t in terms)])

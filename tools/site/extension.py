@@ -1,12 +1,14 @@
 """The Sphinx extension of the site."""
 
 import re
+from pathlib import Path
 
 from sphinx.application import Sphinx
 from sphinx.search.en import SearchEnglish
 from sphinx.search.ja import DefaultSplitter
 
 from tools.site import pages
+from tools.site.redirects import find_redirects
 
 
 class BilingualSearch(SearchEnglish):
@@ -24,7 +26,7 @@ def _complete_page(app: Sphinx, name: str, source: list[str]) -> None:
     text = pages.without_directory_links(source[0], app.srcdir / name)
     match name:
         case "README":
-            text += pages.navigation(text)
+            text += pages.navigation((app.srcdir / "docs/README.md").read_text("utf-8"))
         case "docs/internals/decisions/README":
             text += pages.decision_navigation()
         case "docs/reference/python-api":
@@ -33,5 +35,6 @@ def _complete_page(app: Sphinx, name: str, source: list[str]) -> None:
 
 
 def setup(app: Sphinx) -> None:
+    app.config.redirects = find_redirects(Path(app.srcdir))
     app.add_search_language(BilingualSearch)
     app.connect("source-read", _complete_page)

@@ -1,8 +1,9 @@
 """The additions that turn the repository's pages into a site: navigation, API reference, and links to directories."""
 
 import importlib
+import posixpath
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 _LINK = re.compile(r"\[([^\]]+)\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)")
@@ -14,11 +15,19 @@ def _toctree(entries: Iterable[str], caption: str = "") -> str:
     return f"\n```{{toctree}}\n:hidden:\n:glob:\n{options}\n" + "".join(f"{entry}\n" for entry in entries) + "```\n"
 
 
-def navigation(readme: str) -> str:
-    """The sidebar: the README's table of pages, then the Japanese pages and the examples."""
-    topics = _TABLE_ROW.findall(readme.partition("\n## Documentation\n")[2])
-    pages = {topic: [target for _, target, _ in _LINK.findall(links)] for topic, links in topics}
-    trees = [_toctree(targets, topic.capitalize()) for topic, targets in pages.items() if targets]
+def _group_pages(index: str) -> Iterator[tuple[str, list[str]]]:
+    """A caption with its pages for each section of the index, or for each row if the section is a table."""
+    for section in index.split("\n## ")[1:]:
+        title = section.partition("\n")[0]
+        rows = {f"{title}: {topic}": links for topic, links in _TABLE_ROW.findall(section)}
+        for caption, links in (rows or {title: section}).items():
+            yield caption, [posixpath.normpath(f"docs/{target}") for _, target, _ in _LINK.findall(links)]
+
+
+def navigation(index: str) -> str:
+    """The sidebar: the pages of the index `docs/README.md`, then the Japanese pages and the examples."""
+    trees = [_toctree(["All pages <docs/README.md>"])]
+    trees += [_toctree(targets, caption) for caption, targets in _group_pages(index) if targets]
     japanese = _toctree(("概要 <README.ja.md>", "docs/ja/*"), "日本語")
     return "".join((*trees, japanese, _toctree(("examples/**/README", "examples/lessons/*"), "Examples")))
 
