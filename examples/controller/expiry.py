@@ -7,15 +7,9 @@ import asyncio
 import sys
 from pathlib import Path
 
-from kajitori.api.kinds.core import NAMESPACE
-from kajitori.api.meta import ObjectKey, annotations_of, is_deleting, uid_of
-from kajitori.api.times import parse_timestamp
-from kajitori.client.http import HttpClient
-from kajitori.client.kubeconfig import read_kubeconfig
-from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, own
-from kajitori.controllers.run import ControllerManager
-from kajitori.kit.clock import SystemClock
+from kajitori.api import NAMESPACE, ObjectKey, annotations_of, is_deleting, parse_timestamp, uid_of
+from kajitori.client import HttpClient, SystemClock, read_kubeconfig
+from kajitori.controllers import Context, Controller, ControllerManager, Source, own
 
 LIVES_FOR = "example.com/lives-for"
 

@@ -3,10 +3,9 @@ import asyncio
 import pytest
 from expiry import NamespaceExpiry
 
-from kajitori.api.errors import NotFound
-from kajitori.api.kinds.core import NAMESPACE
-from kajitori.controllers.run import ControllerManager
-from kajitori.testing.simulated import simulated_cluster
+from kajitori.api import NAMESPACE, NotFound
+from kajitori.controllers import ControllerManager
+from kajitori.testing import simulated_cluster
 
 FEATURE = """
 apiVersion: v1

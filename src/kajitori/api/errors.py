@@ -19,7 +19,9 @@ class StatusError(Exception):
     """A response of kind Status. `details` is metav1.StatusDetails as a document."""
 
     code: ClassVar[int] = 500
+    """The HTTP status of this class of errors."""
     reason: ClassVar[str] = ""
+    """The reason of this class of errors, such as `NotFound`."""
     _by_reason: ClassVar[dict[str, type["StatusError"]]] = {}
 
     def __init_subclass__(cls, **kwargs: Any) -> None:
@@ -35,6 +37,7 @@ class StatusError(Exception):
         self.status_metadata: Object = {}
 
     def status(self) -> Object:
+        """The error as a Status object."""
         document: Object = {
             "kind": "Status",
             "apiVersion": "v1",
@@ -73,6 +76,8 @@ class Unauthorized(StatusError):
 
 
 class Forbidden(StatusError):
+    """Authorization or admission denied the request (403)."""
+
     code, reason = 403, "Forbidden"
 
 
@@ -151,31 +156,41 @@ def _details(group: str, kind: str, name: str) -> Object:
 
 
 class NotFound(StatusError):
+    """The object or kind does not exist (404)."""
+
     code, reason = 404, "NotFound"
 
     @classmethod
     def of(cls, group: str, plural: str, name: str) -> "NotFound":
+        """The error for an object, with upstream's message."""
         return cls(f'{_qualified(group, plural)} "{name}" not found', _details(group, plural, name))
 
 
 class AlreadyExists(StatusError):
+    """An object with this name exists (409)."""
+
     code, reason = 409, "AlreadyExists"
 
     @classmethod
     def of(cls, group: str, plural: str, name: str) -> "AlreadyExists":
+        """The error for an object, with upstream's message."""
         return cls(f'{_qualified(group, plural)} "{name}" already exists', _details(group, plural, name))
 
 
 class Conflict(StatusError):
+    """The write conflicts with the stored object, usually because its resourceVersion is outdated (409)."""
+
     code, reason = 409, "Conflict"
 
     @classmethod
     def of(cls, group: str, plural: str, name: str, why: str) -> "Conflict":
+        """The error for an object, with this explanation."""
         message = f'Operation cannot be fulfilled on {_qualified(group, plural)} "{name}": {why}'
         return cls(message, _details(group, plural, name))
 
     @classmethod
     def modified(cls, group: str, plural: str, name: str) -> "Conflict":
+        """The error for an outdated resourceVersion."""
         why = "the object has been modified; please apply your changes to the latest version and try again"
         return cls.of(group, plural, name, why)
 
@@ -197,10 +212,13 @@ def _bearable(errors: Iterable[FieldError]) -> list[FieldError]:
 
 
 class Invalid(StatusError):
+    """The object failed validation (422)."""
+
     code, reason = 422, "Invalid"
 
     @classmethod
     def of(cls, group: str, kind: str, name: str, errors: Iterable[FieldError]) -> "Invalid":
+        """The error for an object, with one cause for each field error."""
         found = _bearable(errors)
         said = list(dict.fromkeys(str(e) for e in found))  # the message has each error once, the causes have all
         summary = f"[{', '.join(said)}]" if len(said) > 1 else said[0]

@@ -11,20 +11,24 @@ Object = dict[str, Any]
 
 
 class ObjectKey(NamedTuple):
-    """Namespace ("" for a cluster-scoped object) and name."""
+    """Identifies an object of a known kind."""
 
     namespace: str
+    """Empty for a cluster-scoped object."""
     name: str
+    """The object's name."""
 
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
 
 def name_of(obj: Object) -> str:
+    """The object's name."""
     return obj["metadata"].get("name", "")  # type: ignore[no-any-return]
 
 
 def namespace_of(obj: Object) -> str:
+    """The object's namespace; empty if it is cluster-scoped."""
     return obj["metadata"].get("namespace") or ""
 
 
@@ -34,18 +38,22 @@ def key_of(obj: Object) -> ObjectKey:
 
 
 def uid_of(obj: Object) -> str:
+    """The object's UID."""
     return obj["metadata"].get("uid", "")  # type: ignore[no-any-return]
 
 
 def labels_of(obj: Object) -> Mapping[str, str]:
+    """The object's labels; empty if it has none."""
     return obj["metadata"].get("labels") or {}
 
 
 def annotations_of(obj: Object) -> Mapping[str, str]:
+    """The object's annotations; empty if it has none."""
     return obj["metadata"].get("annotations") or {}
 
 
 def is_deleting(obj: Object) -> bool:
+    """Whether the object has a deletionTimestamp."""
     return obj["metadata"].get("deletionTimestamp") is not None
 
 

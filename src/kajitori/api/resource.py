@@ -68,22 +68,34 @@ class Resource:
     """
 
     group: str
+    """The API group; empty for the core group."""
     version: str
+    """The version in the group, such as `v1`."""
     kind: str
+    """The name in manifests, such as `Deployment`."""
     plural: str
+    """The name in URLs, such as `deployments`."""
     singular: str = ""
+    """The lowercase name of one object."""
     list_kind: str = ""
+    """The kind of a list of these objects."""
     namespaced: bool = True
+    """Whether the objects belong to namespaces."""
     short_names: tuple[str, ...] = ()
+    """Abbreviations for kubectl, such as `deploy`."""
     categories: tuple[str, ...] = ()
+    """The groups of kinds that it belongs to for kubectl, such as `all`."""
     verbs: tuple[str, ...] = ALL_VERBS
+    """The supported verbs."""
     subresources: tuple[Subresource, ...] = ()
     columns: Sequence[Column] = ()
+    """The columns of `kubectl get`."""
     row_order: Callable[[Object], Any] | None = None
     """The sort key of a table's rows. Without it they come as they are listed, by name."""
     row_conditions: Callable[[Object], list[Object]] | None = None
     """The conditions of a table's row: a pod that is over has one."""
     scale: ScalePaths | None = None
+    """The fields behind the scale subresource, if there is one."""
     selectable_fields: Mapping[str, Callable[[Object], str]] = field(default_factory=dict)
     stored_field_names: Mapping[str, str] = field(default_factory=dict)
     selector_refusal: str = ""
@@ -104,7 +116,9 @@ class Resource:
     stored_as: "Resource | None" = None
     """The version that is stored, when this one is converted from it (autoscaling/v1, events.k8s.io/v1)."""
     to_stored: Callable[[Object], Object] | None = None
+    """Converts an object to the version `stored_as`."""
     from_stored: Callable[[Object], Object] | None = None
+    """Converts an object from the version `stored_as`."""
     adapt_version: "Callable[[Resource], Resource] | None" = None
     """Adjusts a copy of this declaration for the API version of another release, where its fields differ."""
     shown: Callable[[bytes], bytes] | None = None
@@ -134,11 +148,12 @@ class Resource:
 
     @property
     def api_version(self) -> str:
+        """The `apiVersion` of its objects, such as `apps/v1`."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @property
     def qualified_name(self) -> str:
-        """`deployments.apps`, `pods`: how messages and RBAC name it."""
+        """The plural with the group. `deployments.apps`, `pods`: how messages and RBAC name it."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
     @property
@@ -147,9 +162,11 @@ class Resource:
         return self.stored_as is None and self.from_stored is None
 
     def has_subresource(self, name: str) -> bool:
+        """Whether the kind has this subresource."""
         return name in _subresources(self)
 
     def subresource(self, name: str) -> Subresource | None:
+        """The declaration of a subresource, or None."""
         return _subresources(self).get(name)
 
     def validate_update_of(self, subresource: str) -> ValidateUpdate | None:

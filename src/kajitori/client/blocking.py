@@ -40,7 +40,7 @@ class ApiFailure(Exception):
 
 
 class BlockingClient:
-    """Thread-safe: each thread has a separate connection."""
+    """A synchronous client that names kinds as kubectl does. Thread-safe: each thread has a separate connection."""
 
     def __init__(self, access: ClusterAccess, headers: Mapping[str, str] | None = None) -> None:
         """`headers` are sent with every request."""
@@ -57,8 +57,8 @@ class BlockingClient:
     def request(
         self, method: str, path: str, body: Any = None, content_type: str = "application/json", accept: str = ""
     ) -> Any:
-        """Return the decoded response, or its text if it is not JSON. Raises ApiFailure, or OSError if there is no
-        response."""
+        """Send any request. Return the decoded response, or its text if it is not JSON. Raises ApiFailure, or OSError
+        if there is no response."""
         headers = {**self._headers, "Accept": accept or "application/json", "Content-Type": content_type}
         if self.access.token:
             headers["Authorization"] = f"Bearer {self.access.token}"
@@ -135,6 +135,7 @@ class BlockingClient:
     # --- objects
 
     def get(self, kind: str, name: str, namespace: str = "default") -> dict[str, Any]:
+        """Read one object. Raises ApiFailure."""
         found: dict[str, Any] = self.request("GET", self.kind(kind).path(namespace, name))
         return found
 
@@ -145,11 +146,13 @@ class BlockingClient:
         return items
 
     def create(self, obj: Mapping[str, Any]) -> dict[str, Any]:
+        """Create an object, and return it as stored. Raises ApiFailure."""
         kind, metadata = self.kind(obj["kind"], obj["apiVersion"]), obj["metadata"]
         created: dict[str, Any] = self.request("POST", kind.path(metadata.get("namespace", "default")), obj)
         return created
 
     def delete(self, kind: str, name: str, namespace: str = "default") -> None:
+        """Delete one object, without waiting until it is gone. Raises ApiFailure."""
         self.request("DELETE", self.kind(kind).path(namespace, name))
 
     def apply(self, manifests: Manifests, namespace: str = "default", manager: str = "test") -> list[dict[str, Any]]:

@@ -53,7 +53,8 @@ _VERSION = ("uid", "resourceVersion")
 
 
 class Informer:
-    """Serves reads from memory. Objects are shared, so `copy.deepcopy` one before you modify it."""
+    """A cache of one kind, which a watch keeps up to date. Serves reads from memory. Objects are shared, so
+    `copy.deepcopy` one before you modify it."""
 
     def __init__(
         self,
@@ -95,6 +96,7 @@ class Informer:
 
     @property
     def has_synced(self) -> bool:
+        """Whether the initial list is in the cache."""
         return self._synced.is_set()
 
     @property
@@ -107,27 +109,36 @@ class Informer:
         await self._synced.wait()
 
     def get(self, key: ObjectKey) -> Object | None:
+        """The cached object, or None."""
         return self._store.get(key)
 
     def list(self, namespace: str | None = None) -> Objects:
+        """The cached objects of one namespace, or all."""
         return self._store.list(namespace)
 
     def count(self, namespace: str) -> int:
+        """The number of cached objects in a namespace."""
         return self._store.count(namespace)
 
     def beside(self) -> Trait:
-        """The trait of objects in a namespace that has one of this informer's."""
+        """The trait of objects in a namespace that has one of this informer's.
+
+        :meta private:
+        """
         return self._store.has_namespace_of, True
 
     def add_index(self, name: str, function: IndexFunction, *, only: Condition | None = None) -> None:
-        """`function` returns the values under which an object is found. The same function may be added again, but no
-        other. `only` is a condition without which an object has no values; indexes share one call of it."""
+        """Add an index for `by_index`. `function` returns the values under which an object is found. The same function
+        may be added again, but no other. `only` is a condition without which an object has no values; indexes share one
+        call of it."""
         self._store.add_index(name, function, only)
 
     def by_index(self, name: str, value: str) -> Objects:
+        """The objects that an index has under this value."""
         return self._store.by_index(name, value)
 
     def count_by_index(self, name: str, value: str) -> int:
+        """The number of objects that an index has under this value."""
         return self._store.count_by_index(name, value)
 
     def index_values(self, name: str) -> tuple[str, ...]:

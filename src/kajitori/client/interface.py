@@ -14,6 +14,8 @@ class Disconnected(Exception):
 
 
 class PatchType(StrEnum):
+    """The format of a patch, as its media type."""
+
     JSON = "application/json-patch+json"
     MERGE = "application/merge-patch+json"
     STRATEGIC = "application/strategic-merge-patch+json"
@@ -43,11 +45,13 @@ class ObjectList:
 
 
 class Client(Protocol):
-    """`namespace` is needed for namespaced objects; for `list` and `watch`, None means all namespaces."""
+    """The interface of the asynchronous clients. Requests raise StatusError, or Disconnected if there is no response.
+    `namespace` is needed for namespaced objects; for `list` and `watch`, None means all namespaces."""
 
     async def get(
         self, resource: Resource, name: str, namespace: str | None = None, *, subresource: str | None = None
-    ) -> Object: ...
+    ) -> Object:
+        """Read one object, or a subresource of it. Raises NotFound."""
 
     async def list(
         self,
@@ -59,7 +63,9 @@ class Client(Protocol):
         limit: int = 0,
         continue_token: str = "",
         resource_version: str = "",
-    ) -> ObjectList: ...
+    ) -> ObjectList:
+        """List objects; they are the `items` of the result. With `limit`, its `continue_token` selects the next
+        page."""
 
     async def create(
         self,
@@ -70,10 +76,12 @@ class Client(Protocol):
         name: str | None = None,
         subresource: str | None = None,
     ) -> Object:
-        """`namespace` defaults to the object's own; `name` is for subresources (binding, eviction, token)."""
+        """Create an object, and return it as stored. `namespace` defaults to the object's own; `name` is for
+        subresources (binding, eviction, token)."""
 
     async def update(self, resource: Resource, obj: Object, *, subresource: str | None = None) -> Object:
-        """Raises Conflict when the object's resourceVersion is not the current one."""
+        """Replace an object or its subresource, and return it as stored. Raises Conflict when the object's
+        resourceVersion is not the current one."""
 
     async def patch(
         self,
@@ -88,7 +96,8 @@ class Client(Protocol):
         force: bool = False,
         minimal: bool = False,
     ) -> Object:
-        """With `minimal`, the result is empty, and the server need not send the object (RFC 7240)."""
+        """Change an object, by default with a JSON merge patch, and return the result. With `minimal`, the result is
+        empty, and the server need not send the object (RFC 7240)."""
 
     async def delete(
         self,
@@ -100,7 +109,8 @@ class Client(Protocol):
         propagation: str = "",
         uid: str = "",
         resource_version: str = "",
-    ) -> Object: ...
+    ) -> Object:
+        """Delete an object, without waiting until it is gone. `uid` and `resource_version` are preconditions."""
 
     async def delete_collection(
         self,
@@ -110,7 +120,8 @@ class Client(Protocol):
         label_selector: str = "",
         field_selector: str = "",
         propagation: str = "",
-    ) -> None: ...
+    ) -> None:
+        """Delete all objects that match the selectors."""
 
     def watch(
         self,
@@ -122,8 +133,8 @@ class Client(Protocol):
         field_selector: str = "",
         timeout_s: int = 0,
     ) -> AsyncIterator[WatchEvent]:
-        """Events after `resource_version`, bookmarks included, until the server ends the watch. Raises Expired
-        (410)."""
+        """Watch a kind. Events after `resource_version`, bookmarks included, until the server ends the watch. Raises
+        Expired (410)."""
 
     async def raw(
         self, method: str, path: str, body: bytes = b"", headers: dict[str, str] | None = None
@@ -131,4 +142,5 @@ class Client(Protocol):
         """Any request, for paths that are not resources. Returns status, lower-case headers and body; raises only
         Disconnected."""
 
-    async def close(self) -> None: ...
+    async def close(self) -> None:
+        """Close the connections."""

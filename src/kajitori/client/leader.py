@@ -63,7 +63,8 @@ RETRY_JITTER = 1.2
 
 
 class LeaderElection:
-    """`identity` must be unique per process, such as the hostname with a random suffix."""
+    """Elects one of several processes through a Lease. `identity` must be unique per process, such as the hostname with
+    a random suffix."""
 
     def __init__(
         self,

@@ -12,7 +12,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.served import served
-from kajitori.client.interface import Disconnected, ObjectList, PatchType, WatchEvent, WatchEventType
+from kajitori.client.interface import Client, Disconnected, ObjectList, PatchType, WatchEvent, WatchEventType
 from kajitori.client.wire import Wire, WireResponse, lines, read_all
 
 JSON = {"Content-Type": "application/json"}
@@ -39,7 +39,7 @@ _REASONS = {
 }
 
 
-class WireClient:
+class WireClient(Client):
     """Implements `kajitori.client.interface.Client` over any `Wire`. Closing the client closes the wire."""
 
     def __init__(self, wire: Wire) -> None:

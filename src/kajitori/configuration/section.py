@@ -20,7 +20,8 @@ log = logging.getLogger("kajitori.configuration")
 
 
 class BadConfiguration(Exception):
-    """The message is one line: the file, the place in it, the mistake, and what to write instead."""
+    """An invalid experiment or configuration file. The message is one line: the file, the place in it, the mistake, and
+    what to write instead."""
 
 
 def read_file(path: Path) -> bytes:

@@ -17,7 +17,8 @@ BY_CONTROLLER = "controller uid"
 
 
 class Context:
-    """Shared by all controllers of a process, so that each kind is listed, watched and indexed only once."""
+    """What a controller works with: the `client`, the `clock`, the random generator `rng`, and informers. Shared by all
+    controllers of a process, so that each kind is listed, watched and indexed only once."""
 
     def __init__(
         self,
@@ -43,6 +44,7 @@ class Context:
         self.kinds = Kinds(client, self.informer, cache, clock)
 
     def informer(self, resource: Resource) -> Informer:
+        """The shared informer of a kind."""
         informer = self.cache.informer(resource)
         self.asked.add(informer)
         self.writes.watch(resource, informer)
@@ -55,9 +57,11 @@ class Context:
         return informer
 
     def recorder(self, component: str) -> EventRecorder:
+        """A recorder of Events whose source is this component."""
         return EventRecorder(self.client, self.clock, component, busy=lambda: self.writes.under_way > 0)
 
     def get(self, resource: Resource, key: ObjectKey) -> Object | None:
+        """The cached object, or None. Copy it before you change it."""
         return self.informer(resource).get(key)
 
 

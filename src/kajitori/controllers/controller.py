@@ -29,7 +29,9 @@ class Source:
     updates. `only` is a trait without which an object has no keys; it saves the calls for all others."""
 
     resource: Resource
+    """The watched kind."""
     keys: Keys
+    """Returns the keys to reconcile for a watched object."""
     changed: Callable[[Object, Object], bool] | None = None
     only: Trait | None = None
 
@@ -85,6 +87,7 @@ class Loop(Generic[K]):
     """
 
     name: ClassVar[str]
+    """The controller's name in logs and metrics."""
     workers: ClassVar[int] = 20
     """Upstream has 5 threads. A worker here is a coroutine that mostly waits, and writes that wait together share one
     transaction of the store."""
@@ -105,7 +108,10 @@ class Loop(Generic[K]):
         raise NotImplementedError
 
     def look_again(self) -> None:
-        """Requeue all keys after `run` has stopped: its queue was lost, and another leader may have acted since."""
+        """Requeue all keys after `run` has stopped: its queue was lost, and another leader may have acted since.
+
+        :meta private:
+        """
         raise NotImplementedError
 
     async def run(self) -> None:
@@ -132,7 +138,10 @@ class Loop(Generic[K]):
                 self.queue.done(key)
 
     async def reconcile_once(self, key: K) -> None:
-        """Reconcile a key, then requeue it as requested or, after an error, with backoff. Never raises."""
+        """Reconcile a key, then requeue it as requested or, after an error, with backoff. Never raises.
+
+        :meta private:
+        """
         try:
             again_s = await self.reconcile(key)
         except (Conflict, NotFound, AlreadyExists) as error:
@@ -157,6 +166,7 @@ class Controller(Loop[ObjectKey]):
     """Reconciles objects by namespace and name. `sources` returns the watches that trigger it."""
 
     def sources(self) -> Iterable[Source]:
+        """The watches that trigger `reconcile`. Override it, and build them with `own`, `owned` and `mapped`."""
         raise NotImplementedError
 
     def attach(self) -> None:

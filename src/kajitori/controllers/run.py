@@ -79,6 +79,7 @@ class ControllerManager:
         return self.troubles.get(name, "")
 
     async def run(self) -> None:
+        """Run the informers and the controllers until cancelled."""
         caches = asyncio.ensure_future(self.cache.run())
         loops = asyncio.ensure_future(self._act())
         try:

@@ -25,9 +25,11 @@ class Clock(Protocol):
     def monotonic(self) -> float:
         """Seconds that never go back, for measuring durations."""
 
-    async def sleep(self, duration_s: float) -> None: ...
+    async def sleep(self, duration_s: float) -> None:
+        """Wait for this long."""
 
-    def call_later(self, delay_s: float, callback: Callable[[], None]) -> "Timer": ...
+    def call_later(self, delay_s: float, callback: Callable[[], None]) -> "Timer":
+        """Call the function after the delay, unless the returned timer is cancelled."""
 
     def wake_later(self, delay_s: float, callback: Callable[[], None]) -> "Timer":
         """`call_later` for deadlines in wall time. It also fires early after a suspend or a step of the wall clock, so
@@ -87,7 +89,7 @@ class StepDetector:
                 self.loop.call_soon(wakeup.fire)
 
 
-class SystemClock:
+class SystemClock(Clock):
     """The machine's own time."""
 
     _detector: StepDetector | None = None
@@ -126,7 +128,7 @@ class NeverSettles(RuntimeError):
     """Tasks keep running without ever waiting, so virtual time cannot advance."""
 
 
-class VirtualClock:
+class VirtualClock(Clock):
     """Time that moves only when `advance` says so, from timer to timer, letting every task settle in between."""
 
     SETTLE_TURNS = 100

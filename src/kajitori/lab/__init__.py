@@ -9,10 +9,12 @@ the policies that come with the laboratory. `queues` has the policies that decid
 """
 
 from kajitori.configuration.section import BadConfiguration
+from kajitori.lab.demand import run_time_s, tenant_of
 from kajitori.lab.engine.stepping import ClusterControl, Step
 from kajitori.lab.inputs.experiment import Experiment, load
 from kajitori.lab.jobs import Job
 from kajitori.lab.plugins import Gpus, Prepared
+from kajitori.lab.queues.built_in import Drf, Easy, Fifo, Las, Sjf, Srtf
 from kajitori.lab.queues.queue import Queue, QueuePolicy
 from kajitori.lab.results import Results
 from kajitori.lab.runner import run
@@ -22,19 +24,27 @@ from kajitori.scheduler.framework import Filter, QueueSort, Score, scaled
 __all__ = [
     "BadConfiguration",
     "ClusterControl",
+    "Drf",
+    "Easy",
     "Experiment",
+    "Fifo",
     "Filter",
     "Gpus",
     "Job",
+    "Las",
     "Prepared",
     "Queue",
     "QueuePolicy",
     "QueueSort",
     "Results",
     "Score",
+    "Sjf",
+    "Srtf",
     "Step",
     "SweepResults",
     "load",
     "run",
+    "run_time_s",
     "scaled",
+    "tenant_of",
 ]

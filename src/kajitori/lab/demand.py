@@ -44,6 +44,7 @@ def capacity_of(allocatable: Mapping[str, int]) -> tuple[int, int, int]:
 
 
 def tenant_of(pod: Object) -> str:
+    """The pod's tenant: that of its annotation, or else its namespace."""
     return annotations_of(pod).get(TENANT) or namespace_of(pod)
 
 

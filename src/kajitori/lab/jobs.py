@@ -35,25 +35,39 @@ NOTHING = Size()
 
 @dataclass(slots=True, eq=False, repr=False)
 class Job:
-    """Policies only read it. Times are seconds since the start of the run; work is in seconds at speed 1."""
+    """One pod, or a gang of pods that run together. Policies only read it. Times are seconds since the start of the
+    run; work is in seconds at speed 1."""
 
     clock: Callable[[], float]
+    """Returns the present time."""
     number: int
     """Counts the jobs in the order of their arrival, from 1."""
     namespace: str
+    """The namespace of its pods."""
     name: str
+    """Its name in the cluster."""
     trace_name: str
+    """Its name in the trace."""
     tenant: str
+    """The user or group that it counts for."""
     pods: int
+    """The number of its pods."""
     submitted_s: float
+    """The time of its arrival."""
     run_time_s: float
+    """The work that it needs."""
     estimate_s: float
+    """The run time that its user expects."""
     deadline_s: float
+    """The time by which it should end."""
     columns: Mapping[str, str | float]
+    """Further values from its row of the trace."""
     priority: int = 0
+    """The priority of its pods."""
     size: Size = NOTHING
     """The requests of all its pods together."""
     restarts: int = 0
+    """How often it was stopped before its end."""
     nodes: tuple[str, ...] = ()
     """The node of each pod, while the job runs."""
     started_s: float = math.nan
@@ -61,6 +75,7 @@ class Job:
     stopped_s: float = math.nan
     """The end of the latest run."""
     speed: float = 1.0
+    """The work that it does per second on its present nodes."""
     pause_s: float = 0.0
     """The time at the beginning of the current or next run in which no work is done."""
     saved_s: float = 0.0
@@ -75,19 +90,22 @@ class Job:
 
     @property
     def cpus(self) -> float:
+        """The CPUs that all its pods request."""
         return self.size.cpu_milli / 1000
 
     @property
     def gpus(self) -> float:
+        """The GPUs that all its pods request."""
         return self.size.gpu_milli / WHOLE
 
     @property
     def is_running(self) -> bool:
+        """Whether it holds its nodes."""
         return bool(self.nodes)
 
     @property
     def last_ran_s(self) -> float:
-        """Now for a running job; otherwise the time since which it has waited."""
+        """The last time at which it ran. Now for a running job; otherwise the time since which it has waited."""
         return self.clock() if self.nodes else self.stopped_s if self.restarts else self.submitted_s
 
     @property
@@ -97,11 +115,13 @@ class Job:
 
     @property
     def done_s(self) -> float:
+        """The work done so far."""
         working_s = self.clock() - self.started_s - self.pause_s if self.nodes else 0.0
         return min(self.run_time_s, self.saved_s + working_s * self.speed) if working_s > 0 else self.saved_s
 
     @property
     def remaining_s(self) -> float:
+        """The work that is left."""
         return self.run_time_s - self.done_s
 
     @property

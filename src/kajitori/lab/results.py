@@ -23,7 +23,8 @@ FOLDERS = ("pods", "jobs", "tenants", "timelines", "shares")
 
 
 class Results:
-    """`summary` and the tables of a run can be passed to `pandas.DataFrame`. A notebook shows the table and figures."""
+    """The results of an experiment. `summary` and the tables of a run can be passed to `pandas.DataFrame`. A notebook
+    shows the table and figures."""
 
     def __init__(self, experiment: Experiment) -> None:
         self.experiment = experiment
@@ -40,25 +41,32 @@ class Results:
 
     @property
     def warnings(self) -> list[str]:
+        """The warnings of all finished runs."""
         return warnings_of(run for _, runs in self._finished() for each in runs.values() for run in each)
 
     def pods(self, policy: str, seed: int) -> Columns:
+        """The table of a run's pods, by column."""
         return self.runs[policy, seed].pods
 
     def jobs(self, policy: str, seed: int) -> Columns:
+        """The table of a run's jobs, by column."""
         return self.runs[policy, seed].jobs
 
     def tenants(self, policy: str, seed: int) -> Columns:
+        """The table of a run's tenants, by column."""
         return self.runs[policy, seed].tenants
 
     def shares(self, policy: str, seed: int) -> Columns:
+        """The tenants' shares during a run, by column."""
         run = self.runs[policy, seed]
         return share_columns(run.timeline["time_s"], run.shares)
 
     def timeline(self, policy: str, seed: int) -> dict[str, Floats]:
+        """The cluster's metrics during a run, by column."""
         return self.runs[policy, seed].timeline
 
     def figures(self) -> list[Figure]:
+        """The figures of the report."""
         return list(figures(self._by_policy(), self.experiment)) if self.runs else []
 
     @property
@@ -73,7 +81,11 @@ class Results:
         return tables_html(points) + figures_html(self.figures()) if (points := self._finished()) else None
 
     def add(self, point: int, outcome: RunResult | RunFailure) -> None:
-        """`point` is its index in a sweep. Failures are sorted, so that their order does not depend on timing."""
+        """Add a finished run. `point` is its index in a sweep. Failures are sorted, so that their order does not depend
+        on timing.
+
+        :meta private:
+        """
         if isinstance(outcome, RunFailure):
             names = [policy.name for policy in self.experiment.policies]
             self.failures.append(outcome)
@@ -98,7 +110,10 @@ class Results:
         self.save_report(Path(directory))
 
     def save_run(self, directory: Path, run: RunResult) -> None:
-        """Write the files of a run, and the summary of all runs so far."""
+        """Write the files of a run, and the summary of all runs so far.
+
+        :meta private:
+        """
         tables = run.pods, run.jobs, run.tenants, run.timeline, share_columns(run.timeline["time_s"], run.shares)
         for folder, columns in zip(FOLDERS, tables, strict=True):
             _write(directory / folder / _file_name(run.policy, run.seed), columns_csv(columns))
@@ -108,10 +123,15 @@ class Results:
         _write(path, rows_csv(rows))
 
     def save_failures(self, directory: Path) -> None:
+        """Write the table of failed runs.
+
+        :meta private:
+        """
         if self.failures:
             _write(directory / FAILURES, csv_bytes(RunFailure._fields, self.failures))
 
     def save_report(self, directory: Path) -> None:
+        """Write the report with its figures, without the tables of single runs."""
         drawn = self.figures()
         for figure in drawn:
             _write(directory / "figures" / f"{figure.name}.svg", figure.svg.encode())

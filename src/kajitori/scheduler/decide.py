@@ -113,13 +113,16 @@ class Profile:
         )
 
     def only(self, filters: Sequence[Filter], scores: Sequence[Score]) -> "Profile":
+        """The same profile with only these filter and score plugins."""
         return Profile(filters, scores, self._weights, self._steps, self.tie_break)
 
     def with_weights(self, **weights: int) -> "Profile":
+        """The same profile with other weights for the score plugins of these names."""
         self._check(weights)
         return Profile(self.filters, self.scores, self._weights | weights, self._steps, self.tie_break)
 
     def with_tie_break(self, tie_break: TieBreak) -> "Profile":
+        """The same profile with another choice among equally good nodes."""
         return Profile(self.filters, self.scores, self._weights, self._steps, tie_break)
 
     def _check(self, names: Sequence[str] | Mapping[str, int]) -> None:

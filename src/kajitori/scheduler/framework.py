@@ -30,6 +30,7 @@ from numpy.typing import NDArray
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
+from kajitori.kit.renamed import renamed_fields
 from kajitori.scheduler.model.cluster import Change as Change
 from kajitori.scheduler.model.cluster import Cluster as Cluster
 from kajitori.scheduler.model.cluster import Event as Event
@@ -58,6 +59,7 @@ class Plugin:
     """The base of all kinds of plugin."""
 
     name: ClassVar[str] = ""
+    """The plugin's name in configurations, messages and metrics."""
     trackers: ClassVar[tuple[type[Tracker], ...]] = ()
     """The state that the plugin reads with `cluster.tracker(...)`, and with it the kinds that must be watched."""
 
@@ -93,7 +95,8 @@ class QueueSort(Plugin):
     """Orders the waiting pods. There is one such plugin, for the pods of all profiles."""
 
     def rank(self, pod: PodView) -> float:
-        """The pod with the smaller rank is decided first; among equals, the one that has waited longer."""
+        """The pod's sort key. The pod with the smaller rank is decided first; among equals, the one that has waited
+        longer."""
         raise NotImplementedError("define the method rank(self, pod)")
 
     def tenant(self, pod: PodView) -> Hashable:
@@ -101,7 +104,8 @@ class QueueSort(Plugin):
         return None
 
     def share(self, tenant: Hashable, cluster: Cluster) -> float:
-        """The next pod is the first one of the tenant with the smallest share. Called each time a pod is taken."""
+        """The share of the cluster that a tenant uses. The next pod is the first one of the tenant with the smallest
+        share. Called each time a pod is taken."""
         return 0.0
 
 
@@ -127,7 +131,8 @@ class Filter(Plugin):
     """Whether it may accept a node after all once pods have left."""
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
-        """bool[rows], or None when this plugin has nothing to say about this pod. May raise Unschedulable."""
+        """Which nodes accept the pod, as an array: bool[rows], or None when this plugin has nothing to say about this
+        pod. May raise Unschedulable."""
         raise NotImplementedError("define the method filter(self, pod, cluster)")
 
     def only_nodes(self, pod: PodView) -> frozenset[str] | None:
@@ -183,7 +188,8 @@ class Score(Plugin):
     weight: ClassVar[int] = 1
 
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
-        """float64[rows], whole numbers from 0 to SCORE_MAX (only feasible nodes count), or None for no opinion."""
+        """The score of each node, as an array: float64[rows], whole numbers from 0 to SCORE_MAX (only feasible nodes
+        count), or None for no opinion."""
         raise NotImplementedError("define the method score(self, pod, cluster, feasible)")
 
 
@@ -216,6 +222,7 @@ def scaled(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
     return SCORE_MAX - result if reverse else result
 
 
+@renamed_fields(refused_by="rejected_by")
 @dataclass(frozen=True, slots=True)
 class Decision:
     """`node` is empty when no node is feasible; `message` then says why, and `plugins` names those that rejected the
@@ -278,7 +285,8 @@ class PostFilter(Plugin):
     def remedy(
         self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
-        """The first remedy that names a node counts. Changes made to the cluster for trial must be undone."""
+        """Propose a node, and the pods to evict from it. The first remedy that names a node counts. Changes made to the
+        cluster for trial must be undone."""
         raise NotImplementedError
 
 
@@ -286,11 +294,12 @@ class Reserve(Plugin):
     """Reserves what a pod needs on its node, so that later decisions do not take it."""
 
     def reserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
-        """Called within the decision. May raise Unschedulable: the pod is then tried again."""
+        """Reserve what the pod needs on this node. Called within the decision. May raise Unschedulable: the pod is then
+        tried again."""
         raise NotImplementedError
 
     def unreserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
-        """Called when the pod does not come to that node after all, and when `reserve` rejected it."""
+        """Undo `reserve`. Called when the pod does not come to that node after all, and when `reserve` rejected it."""
         raise NotImplementedError
 
 
@@ -316,7 +325,8 @@ class Permit(Plugin):
         return True
 
     async def permit(self, pod: PodView, node: str, handle: Handle) -> None:
-        """Returns when the pod may be bound. Raises Unschedulable when it may not; cancelled when the pod is gone."""
+        """Wait for the permission to bind. Returns when the pod may be bound. Raises Unschedulable when it may not;
+        cancelled when the pod is gone."""
         raise NotImplementedError
 
 
@@ -332,7 +342,8 @@ class PreBind(Plugin):
         return self.concerns(pod, node, cluster)
 
     async def pre_bind(self, pod: PodView, node: str, handle: Handle) -> None:
-        """Any exception means failure: the pod is tried again, and the message becomes an event."""
+        """Prepare the node for the pod. Any exception means failure: the pod is tried again, and the message becomes an
+        event."""
         raise NotImplementedError
 
 
@@ -340,7 +351,7 @@ class Bind(Plugin):
     """Writes the binding."""
 
     async def bind(self, pod: PodView, node: str, handle: Handle) -> bool:
-        """Returns False when it is not responsible for this pod: the next plugin is asked."""
+        """Bind the pod to the node. Returns False when it is not responsible for this pod: the next plugin is asked."""
         raise NotImplementedError
 
 
@@ -348,4 +359,5 @@ class PostBind(Plugin):
     """Called for every pod that was bound."""
 
     def post_bind(self, pod: PodView, node: str, cluster: Cluster) -> None:
+        """React to the binding of a pod."""
         raise NotImplementedError

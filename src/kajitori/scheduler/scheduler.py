@@ -97,6 +97,7 @@ class Scheduler:
         """Keeps the status writes of pod groups in order."""
 
     def metrics(self) -> Iterator[Family]:
+        """The scheduler's Prometheus metrics."""
         return self._metrics.families()
 
     figures = metrics
@@ -123,6 +124,7 @@ class Scheduler:
         return found
 
     def resume(self) -> None:
+        """Make decisions again after `pause`."""
         self._paused = False
         self._may_continue.set()
 

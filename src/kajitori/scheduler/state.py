@@ -127,6 +127,11 @@ class SchedulerState:
         old, store[key_of(obj)] = store.get(key_of(obj)), obj
         self.object_changed(resource, old, obj)
 
+    def remove_object(self, resource: Resource, key: ObjectKey) -> None:
+        """Undo `put_object`. Part of the stable API, through `Scheduler.core`."""
+        if old := self._own_store(resource).pop(key, None):
+            self.object_changed(resource, old, None)
+
     def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> None:
         """Report a change that the kind's store already shows."""
         if resource is core.NAMESPACE:

@@ -109,12 +109,16 @@ class Cluster:
         return self.client.apply(manifests, namespace)
 
     def get(self, kind: str, name: str, namespace: str = "default") -> dict[str, Any]:
+        """Read one object. `kind` is named as for kubectl. Raises ApiFailure."""
         return self.client.get(kind, name, namespace)
 
     def all(self, kind: str, namespace: str = "", **query: str) -> list[dict[str, Any]]:
+        """List the objects of a kind in one or all namespaces. `query` takes the API's parameters, such as
+        labelSelector."""
         return self.client.all(kind, namespace, **query)
 
     def delete(self, kind: str, name: str, namespace: str = "default") -> None:
+        """Delete one object, without waiting until it is gone. Raises ApiFailure."""
         self.client.delete(kind, name, namespace)
 
     def until(
@@ -172,6 +176,7 @@ class Cluster:
         return [RecordedRequest(**each) for each in found["items"] if re.search(on, "{method} {path}".format(**each))]
 
     def clear_requests(self) -> None:
+        """Forget the requests that `requests` would return."""
         self.client.request("DELETE", "/kajitori/requests")
 
     def inject_chaos(self, seed: int) -> Fault:
@@ -191,6 +196,7 @@ class Cluster:
         self._set_failure(name, failure, "Ready=Unknown" if failure == UNREACHABLE else "Ready=False")
 
     def recover_node(self, name: str) -> None:
+        """Undo `fail_node`. Returns when the node is Ready."""
         self._set_failure(name, None, "Ready")
 
     def _set_failure(self, name: str, failure: str | None, result: str) -> None:

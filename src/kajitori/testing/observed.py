@@ -18,6 +18,8 @@ class UnusedFaultWarning(UserWarning):
 
 @dataclass(frozen=True, slots=True)
 class RecordedRequest:
+    """A request that a test cluster received, with its `path`, `query` and `user_agent`."""
+
     method: str
     """The HTTP method, or WATCH."""
     path: str
@@ -26,6 +28,7 @@ class RecordedRequest:
     code: int
     """The status of the response; 0 if the connection was dropped or there is no response yet."""
     faulted: bool
+    """Whether a fault rule affected it."""
 
     def __str__(self) -> str:
         return f"{self.method} {self.path} {self.code or 'no response'}{' (fault)' if self.faulted else ''}"
@@ -46,6 +49,7 @@ class Fault:
 
     @property
     def fired(self) -> int:
+        """The number of times that the rules have fired in total."""
         return sum(self.counts)
 
     def wait(self, times: int = 1, within_s: float = 20.0) -> None:

@@ -57,6 +57,7 @@ class SimulatedCluster:
         await self.client.patch(NODE, name, failure_patch(failure))
 
     async def recover_node(self, name: str) -> None:
+        """Undo `fail_node`."""
         await self.client.patch(NODE, name, failure_patch(None))
 
     def start(self, part: Coroutine[Any, Any, None]) -> None:
@@ -94,6 +95,7 @@ class SimulatedCluster:
         )
 
     async def stop(self) -> None:
+        """Cancel the components and the tasks of `start`. `simulated_cluster` does this when it ends."""
         for part in self._parts:
             part.cancel()
         await asyncio.gather(*self._parts, return_exceptions=True)

@@ -29,7 +29,8 @@ class Node(NamedTuple):
 
 
 class ClusterControl:
-    """`groups` has the shapes of each node group's nodes, which take turns. Wrong calls raise ValueError."""
+    """The cluster as a `Step` reads and changes it. `groups` has the shapes of each node group's nodes, which take
+    turns. Wrong calls raise ValueError."""
 
     def __init__(
         self, backend: FastBackend, clock: VirtualClock, ledger: Ledger, groups: Mapping[str, Sequence[NodeShape]]
@@ -44,6 +45,7 @@ class ClusterControl:
 
     @property
     def now_s(self) -> float:
+        """The seconds since the start of the run."""
         return self._ledger.now_s()
 
     @property
@@ -53,10 +55,12 @@ class ClusterControl:
 
     @property
     def running(self) -> list[Job]:
+        """The jobs with a pod on a node."""
         return list(dict.fromkeys(record.owner.job for record in self._ledger.open.values() if record.node))
 
     @property
     def nodes(self) -> list[Node]:
+        """The present nodes."""
         table, records, found = self._backend.core.cluster.nodes, self._ledger.open, []
         for name, labels, pods in zip(table.names, table.labels, table.pods, strict=True):
             if name not in self._sizes:
@@ -75,7 +79,7 @@ class ClusterControl:
                 self._backend.delete(uid, EVICTED)
 
     def add_node(self, group: str, delay_s: float = 0.0) -> None:
-        """The node joins after the delay."""
+        """Add a node. The node joins after the delay."""
         if group not in self._shapes:
             raise ValueError(f"add_node(): no node group is named {group!r}: use one of {', '.join(self._shapes)}")
         if not 0 <= delay_s < math.inf:
@@ -99,7 +103,7 @@ class ClusterControl:
         self._backend.add_node(replace(shapes[(self._numbers[group] - 1) % len(shapes)], name=name))
 
     def remove_node(self, name: str) -> None:
-        """Its pods are evicted."""
+        """Remove a node. Its pods are evicted."""
         if not isinstance(name, str) or self._backend.core.cluster.nodes.row(name) is None:
             raise ValueError(f"remove_node(): there is no node {name!r}: pass the name of one in cluster.nodes")
         self._backend.remove_node(name)
@@ -109,4 +113,5 @@ class Step:
     """The base of periodic steps. A new instance is made for each run."""
 
     def step(self, cluster: ClusterControl) -> None:
+        """Inspect and change the cluster, once per period. Override it."""
         raise NotImplementedError("define the method step(self, cluster)")

@@ -41,7 +41,9 @@ class Experiment:
     """A checked experiment. `duration_s` is infinite if a run ends when nothing more can happen."""
 
     name: str
+    """The title of the report."""
     description: str
+    """The introduction of the report."""
     text: str
     """The file as written; empty for a mapping."""
     inputs: Mapping[str, str]
@@ -51,32 +53,44 @@ class Experiment:
     baseline: str
     """The policy with which the others are compared."""
     presentation: Presentation
+    """The settings of the tables and figures."""
     parameters: sweeps.Parameters
     """The values of the sweep's parameters."""
     points: Sequence["Experiment"] = ()
     """With a sweep, one experiment for each combination of values. The other fields are those of the first."""
     mode: str
+    """Whether runs use only the scheduling core or the whole control plane."""
     nodes: Sequence[NodeShape]
+    """The nodes at the start of a run."""
     shuffles_nodes: bool
+    """Whether the order of the nodes depends on the seed."""
     sources: Sequence[Source]
+    """The generators and traces of the workload."""
     failures: Sequence[Failure]
+    """The node failures to inject."""
     duration_s: float
     policies: Sequence[Policy]
+    """The policies to compare."""
     tie_break: Rule
+    """The choice among equally good nodes."""
     seeds: Sequence[int]
+    """The seeds; each policy runs once with each."""
     study: Study
+    """The further settings of a queue study."""
 
     @property
     def run_count(self) -> int:
+        """The number of runs, over all policies, seeds and points of a sweep."""
         return sum(len(point.policies) * len(point.seeds) for point in self.points or [self])
 
     def nodes_of(self, seed: int) -> Sequence[NodeShape]:
+        """The nodes in their order for this seed."""
         if not self.shuffles_nodes:
             return self.nodes
         return [self.nodes[at] for at in generator(seed, "nodes").permutation(len(self.nodes)).tolist()]
 
     def workload_of(self, seed: int) -> Workload:
-        """The same for all policies."""
+        """The workload for this seed. The same for all policies."""
         workload = Workload()
         for source in self.sources:
             source.add_to(workload, seed)

@@ -50,9 +50,14 @@ class Gpus(Tracker):
         self._resize(1)
 
     def devices_of(self, uid: str) -> Devices:
+        """The devices of a bound pod."""
         return self._pinned.get(uid, ("", ()))[1]
 
     def pin(self, uid: str, row: int) -> None:
+        """Keep the devices that a pod now holds on that node.
+
+        :meta private:
+        """
         if uid in self._held:
             self._pinned[uid] = self.cluster.nodes.names[row], self._held[uid]
 

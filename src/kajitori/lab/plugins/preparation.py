@@ -5,6 +5,8 @@ from kajitori.scheduler.framework import Plugin
 
 
 class Prepared(Plugin):
+    """A plugin that learns about the workload before a run."""
+
     def prepare(self, seed: int, mix: Mix) -> None:
         """Called once before a run, with its seed and the requests of its workload."""
         raise NotImplementedError

@@ -98,6 +98,8 @@ class Las(QueuePolicy):
         self.levels, self.sized = [0.0, *sorted(map(float, thresholds))], sized
 
     def width(self, job: Job) -> float:
+        """The factor by which a job's running time counts as service: its GPUs or else its CPUs, or 1 unless
+        `sized`."""
         return (job.size.gpu_milli or job.size.cpu_milli or 1000) / 1000 if self.sized else 1.0
 
     def rank(self, job: Job) -> tuple[float, ...]:

@@ -21,16 +21,18 @@ FULL = "the nodes had too little free capacity for the job"
 
 
 class QueuePolicy:
-    """A new instance is made for each run."""
+    """The base of policies that decide when jobs start. A new instance is made for each run."""
 
     name: ClassVar[str] = ""
+    """The policy's name in the results."""
 
     def rank(self, job: Job) -> Any:
         """The order of the waiting jobs, smallest first. Called when a job begins to wait, and by `run_in_order`."""
         return job.number
 
     def schedule(self, queue: "Queue") -> None:
-        """Called once per instant at which jobs arrived or ended, nodes changed, or a timer fired."""
+        """Start and preempt jobs. Called once per instant at which jobs arrived or ended, nodes changed, or a timer
+        fired."""
         raise NotImplementedError("define the method schedule(self, queue)")
 
 
@@ -47,7 +49,8 @@ class Engine(Protocol):
 
 
 class Queue:
-    """Every action takes effect at once. A job that would not fit even on empty nodes is hidden until nodes change."""
+    """The waiting and running jobs, on which a `QueuePolicy` acts. Every action takes effect at once. A job that would
+    not fit even on empty nodes is hidden until nodes change."""
 
     def __init__(self, policy: QueuePolicy, engine: Engine, core: SchedulingCore, profile: Profile) -> None:
         self._policy, self._engine = policy, engine
@@ -69,20 +72,22 @@ class Queue:
 
     @property
     def now_s(self) -> float:
+        """The seconds since the start of the run."""
         return self._engine.now_s()
 
     @property
     def waiting(self) -> list[Job]:
-        """A new list, in the order of the ranks."""
+        """The waiting jobs. A new list, in the order of the ranks."""
         return [entry[2] for entry in self._waiting.ordered]
 
     @property
     def running(self) -> list[Job]:
-        """A new list, in the order of the starts."""
+        """The running jobs. A new list, in the order of the starts."""
         return list(self._running)
 
     @property
     def first(self) -> Job | None:
+        """The waiting job with the smallest rank, or None."""
         return self._waiting.ordered[0][2] if self._waiting.ordered else None
 
     def first_of_tenants(self) -> list[Job]:
@@ -95,6 +100,7 @@ class Queue:
             yield entry[2]
 
     def used(self, tenant: str) -> Size:
+        """The requests of a tenant's running jobs."""
         return self._used.get(tenant, NOTHING)
 
     def share(self, tenant: str) -> float:
@@ -300,6 +306,10 @@ class Queue:
     # The engine calls the following methods; policies do not.
 
     def admit(self, job: Job, pods: list[PodView]) -> None:
+        """Add a job that has arrived.
+
+        :meta private:
+        """
         if len(pods) > 1:
             pods.sort(key=attrgetter("requests_key"), reverse=True)
         self._pods[job], shape = pods, self._shapes.of(pods)
@@ -309,12 +319,18 @@ class Queue:
             self._waiting.add(job, shape, self._rank(job))
 
     def adopt(self, job: Job, placed: Placed) -> None:
-        """Count a job that has its nodes."""
+        """Count a job that has its nodes.
+
+        :meta private:
+        """
         self._running[job] = placed
         self._count(job, job.size)
 
     def forget(self, job: Job) -> None:
-        """The job no longer waits or runs."""
+        """The job no longer waits or runs.
+
+        :meta private:
+        """
         if self._running.pop(job, None):
             self._count(job, NOTHING.minus(job.size))
         elif pods := self._pods.pop(job, None):
@@ -324,9 +340,17 @@ class Queue:
             self._waiting.discard(job)
 
     def capacity_freed(self) -> None:
+        """Forget which jobs did not fit.
+
+        :meta private:
+        """
         self._full.clear()
 
     def nodes_changed(self) -> None:
+        """Count the capacity again.
+
+        :meta private:
+        """
         nodes, used = self.cluster.nodes, self.capacity.minus(self.free)
         self.capacity = Size(*(int(allocatable_of(nodes, each).sum()) for each in ("cpu", "memory", GPU_MILLI)))
         self.free = self.capacity.minus(used)

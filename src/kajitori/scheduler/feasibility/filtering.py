@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
+from kajitori.kit.renamed import renamed_fields
 from kajitori.scheduler.extender import ExtenderResults
 from kajitori.scheduler.feasibility.resource_fit import FreeResources, free_resources
 from kajitori.scheduler.framework import Change, Cluster, Decision, Filter, NodeFilter, PluginError, Unschedulable
@@ -19,6 +20,7 @@ _REASONS_RECHECKED_MAX = 32
 """Rejected nodes whose filters run again with their nominated pods. The others keep their first reason."""
 
 
+@renamed_fields(refusals="rejected_nodes")
 @dataclass(slots=True)
 class Verdict:
     """The feasible nodes, and for each other node the first filter that rejected it."""

@@ -64,7 +64,8 @@ class Tracker:
         self.cluster = cluster
 
     def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> Event | None:
-        """`old` is None for an added object, `new` for a deleted one. The returned event requeues waiting pods."""
+        """A watched object was added, updated or deleted. `old` is None for an added object, `new` for a deleted one.
+        The returned event requeues waiting pods."""
         return None
 
     def node_changed(self, row: int) -> None:
