@@ -6,8 +6,11 @@
 NODE_PACKAGES="python3-venv containerd:containerd runc:runc containernetworking-plugins nftables:nft iptables:iptables
     iproute2:ip conntrack:conntrack procps:sysctl kmod:modprobe mmdebstrap:mmdebstrap debian-archive-keyring curl:curl
     openssl:openssl e2fsprogs:resize2fs rootlesskit:rootlesskit slirp4netns:slirp4netns uidmap:newuidmap"
-TEST_PACKAGES="etcd-server:etcd buildah:buildah docker-registry:docker-registry zstd:zstd
-    chromium:chromium nodejs:node npm:npm"
+TEST_PACKAGES="etcd-server:etcd zstd:zstd"
+IMAGE_PACKAGES="buildah:buildah docker-registry:docker-registry"
+LINT_PACKAGES="shellcheck:shellcheck"
+WEB_PACKAGES="nodejs:node npm:npm"
+BROWSER_PACKAGES="chromium:chromium"
 VM_PACKAGES="python3-venv qemu-system-x86:qemu-system-x86_64 qemu-utils:qemu-img e2fsprogs:mke2fs openssh-client:ssh
     mmdebstrap:mmdebstrap debian-archive-keyring"
 WINE_PACKAGES="python3-venv iproute2:ip mmdebstrap:mmdebstrap debian-archive-keyring"
@@ -18,7 +21,7 @@ SYSTEM_ROOT=${SYSTEM_ROOT_FOR_PACKAGES:-}
 missing_packages() {
     for word in "$@"; do
         case $word in
-            *:*) (PATH=$PATH:$SYSTEM_ROOT/usr/sbin:$SYSTEM_ROOT/sbin && command -v "${word#*:}" >/dev/null) && continue ;;
+            *:*) PATH=$PATH:$SYSTEM_ROOT/usr/sbin:$SYSTEM_ROOT/sbin command -v "${word#*:}" >/dev/null && continue ;;
         esac
         dpkg-query -W -f '${Status}' "${word%:*}" 2>/dev/null | grep -q 'ok installed' || printf '%s ' "${word%:*}"
     done
@@ -50,7 +53,7 @@ system_packages() {
     command -v dpkg-query >/dev/null || { say "not a Debian or Ubuntu system: kajitori doctor lists what to install"; return 0; }
     missing=$(missing_packages "$@")
     [ -n "$missing" ] || return 0
-    [ "$(id -u)" = 0 ] || { say "not root, so real nodes cannot run until you install these packages: sudo apt-get install ${missing% }"; return 0; }
+    [ "$(id -u)" = 0 ] || { say "some Debian packages are missing, and installing them needs root: sudo ./run packages ${missing% }"; return 0; }
     say "installing Debian packages: $missing"
     apt-get update -q >&2 || die "apt-get update failed: check /etc/apt/sources.list and the network"
     links_before=$(boot_links)

@@ -25,7 +25,7 @@ jobs:
       - run: >-
           docker run --rm --init --privileged --cgroupns=private
           --volume /lib/modules:/lib/modules:ro --volume /tmp --volume /var/lib/kajitori
-          --volume "$PWD:/kajitori" --workdir /kajitori debian:12 ./run test
+          --volume "$PWD:/kajitori" --workdir /kajitori debian:12 .ci/run
 
   # The fast tests, on every Python that `requires-python` allows.
   python:

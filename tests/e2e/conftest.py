@@ -16,8 +16,6 @@ from tools.harness.named_cluster import NamedCluster, named_cluster
 @contextmanager
 def _new_cluster(factory: pytest.TempPathFactory, name: str) -> Iterator[NamedCluster]:
     """KAJITORI_KEEP_LOGS names a directory for the logs."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root")
     with named_cluster(factory.mktemp("clusters") / name) as cluster:
         yield cluster
         if (keep := os.environ.get("KAJITORI_KEEP_LOGS")) and (logs := cluster.data_dir / "logs").exists():
@@ -39,6 +37,11 @@ def new_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NamedClust
         yield found
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if os.geteuid() != 0 and item.get_closest_marker("e2e") and not item.get_closest_marker("smoke"):
+        pytest.skip("needs root")
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Tests that upgrade the shared machines run after those that use them."""
     items.sort(key=lambda item: "web_to_upgrade" in getattr(item, "fixturenames", ()))
@@ -55,8 +58,6 @@ def notes(cluster: NamedCluster) -> NamedCluster:
 @pytest.fixture(scope="session")
 def web(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Web]:
     """Three machines."""
-    if os.geteuid() != 0:
-        pytest.skip("machines need root")
     with three_machines(tmp_path_factory.mktemp("machines") / f"links-{os.getpid()}") as web:
         yield web
 

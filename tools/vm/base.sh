@@ -14,7 +14,7 @@ export DEBIAN_FRONTEND=noninteractive
 say() { echo "$*"; }
 die() { echo "$*" >&2; exit 1; }
 . /tmp/debian.sh
-system_packages $NODE_PACKAGES $TEST_PACKAGES
+system_packages $NODE_PACKAGES $TEST_PACKAGES $IMAGE_PACKAGES
 apt-get install -q -y --no-install-recommends docker.io docker-cli firewalld
 systemctl disable docker.service docker.socket firewalld.service
 

@@ -1,0 +1,142 @@
+"""The phases of each test command of `./run`, which first installs what they need."""
+
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+from kajitori.kit.system.resources import cores
+from kajitori.kit.system.users import is_root
+from tools.suite.commands import (
+    BIN,
+    FAST,
+    build_images,
+    build_wheel,
+    check_wheel,
+    end_to_end_tests,
+    parallel_tests,
+    python,
+)
+from tools.suite.phases import Command, Phase, Report
+
+_SERVING_TEST = "tests/e2e/test_notes.py::test_the_page_shows_a_row_and_every_replica_serves"
+_STOPPING_TEST = "tests/e2e/test_leftovers.py::test_down_leaves_nothing_active_and_keeps_the_data"
+
+
+def run_lint(report: Report) -> None:
+    commands: list[Command] = [
+        python("ruff", "check", "."),
+        python("ruff", "format", "--check", "."),
+        python("mypy"),
+        python("tools.lint.platforms"),
+        (BIN / "lint-imports", "--no-cache"),
+        python("tools.lint.prose"),
+    ]
+    if report.has_program("shellcheck", "the check of shell scripts"):
+        commands.append(("shellcheck", "--external-sources", "--check-sourced", "run", ".ci/run"))
+    if report.has_program("actionlint", "the check of the workflows"):
+        commands.append(("actionlint", *Path(".github/workflows").glob("*.yml")))
+    beside = [Phase("documentation site", [python("tools.site")])]
+    if report.has_program("npm", "the checks of the TypeScript"):
+        beside.append(Phase("lint of the TypeScript", [("npm", "--prefix", "web", "run", "--silent", "lint")]))
+    report.run([Phase("lint", commands)], beside)
+
+
+def run_test(report: Report) -> None:
+    run_lint(report)
+    if report.has_failed:
+        report.left_out.append("all tests, because lint has failed")
+        return
+    # Otherwise many processes compile at the same time, some of which cannot save the result.
+    subprocess.run(python("compileall", "-q", "-j0", "src"), check=False)
+    containers = [build_images("examples/notes"), Phase("real containers", [end_to_end_tests("smoke", "tests/e2e")])]
+    if subprocess.run(python("kajitori", "doctor", "--name=test"), capture_output=True, check=False).returncode:
+        report.left_out.append("real containers, because this host cannot run them: see `kajitori doctor --name test`")
+        containers = []
+    report.run([Phase("fast tests", [parallel_tests(FAST)])], containers)
+    report.left_out.append("the slow tests and most end-to-end tests, which `./run slow` runs")
+
+
+def run_slow(report: Report) -> None:
+    """End-to-end tests wait much of the time, so all phases run at once."""
+    clusters, machines = _prepare_end_to_end(report, workers=cores() // 2)
+    phases = [Phase("slow tests", [parallel_tests("slow and not e2e")])]
+    newest = os.environ["PYTHONS"].split()[-1]
+    with tempfile.TemporaryDirectory() as wheels:
+        if report.has_program("micromamba", f"Python {newest}"):
+            report.run([build_wheel(Path(wheels))])
+            cluster_test = _STOPPING_TEST if clusters else ""
+            phases.append(check_wheel(Path(wheels), newest, cluster_test, "tests/kit", "tests/cluster/supervisor"))
+        report.run(phases, clusters, machines)
+
+
+def run_unit(report: Report, *arguments: str) -> None:
+    """The tests of a path run in one process, which starts sooner."""
+    has_path = any(Path(each.partition("::")[0]).exists() for each in arguments)
+    report.run([Phase("tests", [parallel_tests("not e2e", *(["-n0"] if has_path else []), *arguments)])])
+
+
+def run_e2e(report: Report, *arguments: str) -> None:
+    if not arguments:
+        report.run(*_prepare_end_to_end(report, workers=cores()))
+    elif _has_root(report):
+        report.run([Phase("end-to-end", [end_to_end_tests("e2e", *arguments)])])
+
+
+def run_exhaustive(report: Report) -> None:
+    catalogue = python("pytest", "tests/why/test_catalogue.py")
+    report.run(
+        [Phase("kubectl comparisons", [python("tools.compare", "kubectl")])],
+        [Phase("cases of why", [catalogue], os.environ | {"KAJITORI_CATALOGUE": "all"})],
+    )
+
+
+def run_pythons(report: Report, *arguments: str) -> None:
+    cluster_test = _SERVING_TEST if _has_root(report) else ""
+    with tempfile.TemporaryDirectory() as wheels:
+        report.run([build_wheel(Path(wheels))])
+        versions = ("system", *os.environ["PYTHONS"].split())
+        report.run([check_wheel(Path(wheels), each, cluster_test, *arguments) for each in versions])
+
+
+def _has_root(report: Report) -> bool:
+    if not is_root():
+        report.left_out.append("the end-to-end tests, because they need root")
+    return is_root()
+
+
+def _prepare_end_to_end(report: Report, workers: int) -> tuple[list[Phase], list[Phase]]:
+    """Build the images. Returns the phases on named clusters, and those on isolated machines."""
+    if not _has_root(report):
+        return [], []
+    report.run([build_images("examples")])
+    clusters = Phase("end-to-end, clusters", [end_to_end_tests("e2e and not machines", workers=workers)])
+    return [clusters], [Phase("end-to-end, machines", [end_to_end_tests("machines")])]
+
+
+COMMANDS: dict[str, Callable[..., None]] = {
+    "lint": run_lint,
+    "test": run_test,
+    "slow": run_slow,
+    "unit": run_unit,
+    "e2e": run_e2e,
+    "exhaustive": run_exhaustive,
+    "pythons": run_pythons,
+}
+
+
+def main(command: str, *arguments: str) -> int:
+    os.environ["PATH"] += f"{os.pathsep}{BIN}"  # some tests are skipped without kubectl
+    report = Report()
+    try:
+        COMMANDS[command](report, *arguments)
+    except KeyboardInterrupt:
+        return 130
+    print(report.summary())
+    return int(report.has_failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
