@@ -252,3 +252,12 @@ def test_only_pdf_needs_matplotlib(tmp_path, monkeypatch, capsys):
     assert "kajitori[lab]" in capsys.readouterr().err
     assert kajitori("lab", "run", tmp_path / "e.yaml", "--out", tmp_path) == 0
     assert (tmp_path / "figures" / "nodes.svg").is_file()
+
+
+def test_the_setup_shows_the_values_that_replaced_those_of_the_file(tmp_path):
+    file = tmp_path / "experiment.yaml"
+    file.write_text("nodes: [{count: 2}]\nworkload: [{count: 5, every: 31s, duration: 1m}]")
+    workload = [{"count": 5, "every": "17s", "duration": "1m", "tenant": "<b>"}]
+    lab.run(file, workload=workload, seeds=[4], out=tmp_path / "out", jobs=1, progress=False)
+    replaced = (tmp_path / "out/report.html").read_text("utf-8").partition("replaced those of the file")[2]
+    assert "workload: [{count: 5, every: 17s, duration: 1m, tenant: &lt;b&gt;}]\nseeds: [4]" in replaced

@@ -2,6 +2,7 @@
 
 import math
 
+import numpy as np
 import pytest
 
 from kajitori import lab
@@ -173,3 +174,9 @@ def test_words_that_yaml_changes(tmp_path):
     assert note.startswith("line 2: YAML reads 010 as the octal number for 8")
     with pytest.raises(lab.BadConfiguration, match="put the name in quotes"):
         load("workload: [{count: $n}]\nsweep: {n: [1, 2]}")
+
+
+@pytest.mark.parametrize("raw", [[0, 2000, 252_000], [-3, -2, -1], [1 << 40, (1 << 40) + 1, 1 << 41]])
+def test_scaled_keeps_different_numbers_apart(raw):
+    scores = lab.scaled(np.array(raw), np.ones(3, bool), reverse=True)
+    assert 100 >= scores[0] > scores[1] > scores[2] >= 0

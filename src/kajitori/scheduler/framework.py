@@ -188,7 +188,7 @@ class Score(Plugin):
     weight: ClassVar[int] = 1
 
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
-        """The score of each node, as an array: float64[rows], whole numbers from 0 to SCORE_MAX (only feasible nodes
+        """The score of each node, as an array: float64[rows], from 0 to SCORE_MAX (only feasible nodes
         count), or None for no opinion."""
         raise NotImplementedError("define the method score(self, pod, cluster, feasible)")
 
@@ -214,7 +214,17 @@ def first_reasons(rejected: Mask, allowed: Iterable[tuple[str, Mask]], otherwise
 
 
 def scaled(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
-    """Stretch to 0..SCORE_MAX so that the largest raw score becomes the maximum (or, reversed, 0)."""
+    """Stretch any numbers to 0..SCORE_MAX, so that the largest becomes the maximum (or, reversed, 0).
+
+    Nothing is rounded, so nodes with different numbers get different scores.
+    """
+    least, most = float(raw[feasible].min(initial=0)), float(raw[feasible].max(initial=0))
+    result = (raw - least) / (most - least or 1.0) * SCORE_MAX
+    return SCORE_MAX - result if reverse else result
+
+
+def normalize_score(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
+    """Upstream's DefaultNormalizeScore: like `scaled`, but rounded down to whole numbers."""
     most = float(raw[feasible].max(initial=0))
     if most <= 0:
         return np.full(raw.shape, float(SCORE_MAX if reverse else 0))

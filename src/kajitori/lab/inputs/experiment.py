@@ -4,7 +4,7 @@ import hashlib
 import math
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -46,6 +46,8 @@ class Experiment:
     """The introduction of the report."""
     text: str
     """The file as written; empty for a mapping."""
+    given: Mapping[str, Any] = field(default_factory=dict)
+    """The values that are not in `text`, or replace some of it: overrides, or the fields of a mapping."""
     inputs: Mapping[str, str]
     """The SHA-256 digests of the other files that were read, by name."""
     notes: Sequence[str]
@@ -117,6 +119,8 @@ def load(
         text = read_text(Path(source))
         document = read_yaml(Path(source), text)
     overrides = {name: given for name, given in overrides.items() if given is not None}
+    files_given = {name: path for name, path in (("nodes_file", nodes_file), ("pods_file", pods_file)) if path}
+    given = {**(source if isinstance(source, Mapping) else {}), **overrides, **files_given}
     selected = overrides.pop("policies", None)
     with with_lines(document.file, text):
         document = Section(document.file, "", {**document.fields, **overrides}).only(*_FIELDS)
@@ -125,7 +129,8 @@ def load(
         for parameters in sweeps.read_points(Section(document.file, "", {**document.fields, "selected": selected})):
             try:
                 reader = _Reader(sweeps.substituted(document, parameters), nodes_file, pods_file, files)
-                points.append(reader.experiment(text, sweeps.filled(selected, parameters), presentation, parameters))
+                point = reader.experiment(text, sweeps.filled(selected, parameters), presentation, parameters)
+                points.append(replace(point, given=given))
             except BadConfiguration as error:
                 if not parameters:
                     raise
@@ -151,10 +156,10 @@ class _Reader:
         self._notes: list[str] = []
         self._replacements = {"file": (nodes_file, "--nodes-file"), "trace": (pods_file, "--pods-file")}
         self._inputs: dict[str, str] = {}
-        for field, within in (("file", "nodes"), ("trace", "workload")):
-            replacement, flag = self._replacements[field]
-            if replacement and sum(field in entry.fields for entry in document.sections(within)) != 1:
-                raise document.error(within, f"{flag} needs exactly one entry with `{field}` here: add one, or drop it")
+        for name, within in (("file", "nodes"), ("trace", "workload")):
+            replacement, flag = self._replacements[name]
+            if replacement and sum(name in entry.fields for entry in document.sections(within)) != 1:
+                raise document.error(within, f"{flag} needs exactly one entry with `{name}` here: add one, or drop it")
 
     def experiment(
         self, text: str, selected: Sequence[Any] | None, presentation: Presentation, parameters: sweeps.Parameters

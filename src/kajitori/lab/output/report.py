@@ -1,8 +1,10 @@
 """report.html: one file without scripts or external resources."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from html import escape
+from numbers import Number
+from pathlib import PurePath
 
 from kajitori.api.objects.gpus import GPU_MILLI, WHOLE
 from kajitori.api.objects.pods import amounts
@@ -15,6 +17,7 @@ from kajitori.lab.output.run_result import RunFailure, warnings_of
 from kajitori.lab.output.summaries import Points, Summary, summaries
 from kajitori.lab.output.tables import ByPolicy, as_latex, merged
 
+_LISTED_MAX = 200
 _STYLE = """
 body { font: 15px/1.5 Georgia, "Times New Roman", serif; color: #111; background: #fff; max-width: 1040px;
   margin: 2rem auto; padding: 0 1.2rem }
@@ -109,6 +112,10 @@ def report_html(
     parts.append(f"<h2>Setup</h2>{_definition_list(_setup(experiment, runs))}")
     if experiment.text:
         parts.append(f"<pre>{escape(experiment.text)}</pre>")
+    if experiment.given:
+        lines = "\n".join(f"{name}: {_format_value(value)}" for name, value in experiment.given.items())
+        note = "<p>In this run, these values replaced those of the file:</p>" if experiment.text else ""
+        parts.append(f"{note}<pre>{escape(lines)}</pre>")
     parts.append(f"<h2>Metrics</h2>{_definition_list(_DEFINITIONS)}")
     return (
         '<!doctype html><html lang="en"><head><meta charset="utf-8">'
@@ -121,6 +128,18 @@ def report_html(
 
 def _definition_list(entries: dict[str, str]) -> str:
     return f"<dl>{''.join(f'<dt>{escape(term)}</dt><dd>{escape(text)}</dd>' for term, text in entries.items())}</dl>"
+
+
+def _format_value(value: object) -> str:
+    """As in an experiment file. Functions and plugins appear by name, because their addresses differ between runs."""
+    if isinstance(value, Mapping):
+        return "{" + ", ".join(f"{name}: {_format_value(each)}" for name, each in value.items()) + "}"
+    if isinstance(value, list | tuple | range):
+        rest = [f"and {len(value) - _LISTED_MAX} more"] if len(value) > _LISTED_MAX else []
+        return "[" + ", ".join([*map(_format_value, value[:_LISTED_MAX]), *rest]) + "]"
+    if isinstance(value, str | Number | PurePath | None):
+        return str(value)
+    return getattr(value, "__name__", type(value).__name__)
 
 
 def _setup(experiment: Experiment, runs: ByPolicy) -> dict[str, str]:

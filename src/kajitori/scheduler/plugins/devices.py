@@ -27,7 +27,7 @@ from kajitori.scheduler.framework import (
     Score,
     Scores,
     Unschedulable,
-    scaled,
+    normalize_score,
 )
 from kajitori.scheduler.model.node_table import Mask
 from kajitori.scheduler.model.pod_view import PodView
@@ -109,7 +109,7 @@ class DynamicResources(PreEnqueue, NodeFilter, PostFilter, Score, Reserve, PreBi
             return None
         raw = np.zeros(cluster.nodes.rows)
         raw[feasible] = [claims.preference(row) for row in feasible.nonzero()[0].tolist()]
-        return scaled(raw, feasible)
+        return normalize_score(raw, feasible)
 
     def reserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
         if self.name in pod.state:

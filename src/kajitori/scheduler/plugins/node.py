@@ -17,8 +17,8 @@ from kajitori.scheduler.framework import (
     Scores,
     Unschedulable,
     first_reasons,
+    normalize_score,
     passes_now,
-    scaled,
 )
 from kajitori.scheduler.model.node_table import ABSENT, Mask, NodeTable
 from kajitori.scheduler.model.pod_view import PodView
@@ -175,4 +175,4 @@ class NodeAffinity(Filter, Score):
             return raw
 
         raw: Scores = cluster.nodes.while_nodes_stay((self.name, repr(preferred)), compute)
-        return scaled(raw, feasible)
+        return normalize_score(raw, feasible)

@@ -4,7 +4,7 @@ from collections.abc import Hashable
 
 import numpy as np
 
-from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Score, Scores, passes_now, scaled
+from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Score, Scores, normalize_score, passes_now
 from kajitori.scheduler.model.node_table import Mask, Taint
 from kajitori.scheduler.model.pod_view import PodView
 
@@ -50,4 +50,4 @@ class TaintToleration(Filter, Score):
             return np.array(soft, float)[nodes.taint_class] if any(soft) else None
 
         soft: Scores | None = nodes.while_nodes_stay((self.name, "score", pod.tolerations_key), compute)
-        return None if soft is None else scaled(soft, feasible, reverse=True)
+        return None if soft is None else normalize_score(soft, feasible, reverse=True)
