@@ -15,6 +15,7 @@ from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.controllers.run import ControllerManager
 from kajitori.images.spec import read_definition
 from kajitori.testing.simulated import simulated_cluster
+from tools.site.pages import stable_names
 
 ROOT = Path(__file__).parents[1]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.md")])
@@ -64,13 +65,14 @@ def test_the_readme_counts_conformance_tests_as_their_page_does():
 
 
 def _public_names():
-    rows = re.findall(r"^\| `(kajitori[\w.]+)` \| (.*?) \|", (ROOT / "docs/reference/python-api.md").read_text(), re.M)
-    return {module: set(re.findall(r"`(\w+)`", names)) for module, names in rows}
+    texts = (page.read_text() for page in sorted(ROOT.glob("docs/reference/python/*.md")))
+    return {module: set(names) for text in texts for module, names in stable_names(text).items()}
 
 
 @pytest.mark.parametrize(("module", "names"), _public_names().items(), ids=list(_public_names()))
 def test_every_stable_name_can_be_imported(module, names):
-    assert names and names <= set(dir(importlib.import_module(module)))
+    imported = importlib.import_module(module)
+    assert names and set(getattr(imported, "__all__", ())) <= names <= set(dir(imported))
 
 
 def test_pages_and_examples_import_only_stable_names():

@@ -12,11 +12,11 @@ def test_the_sidebar_follows_the_index_of_the_manual():
 
 
 def test_the_reference_has_a_directive_for_the_kind_of_each_name():
-    rows = ("| `kajitori.api.meta` | `name_of`, `ObjectKey` | accessors |", "| `kajitori.api.kinds.core` | `POD` | x |")
+    rows = ("# `kajitori.api`", "| `name_of`, `ObjectKey` | metadata |", "| `POD` | kinds |")
     reference = pages.api_reference("\n".join(rows))
-    assert ".. autofunction:: kajitori.api.meta.name_of\n" in reference
-    assert ".. autoclass:: kajitori.api.meta.ObjectKey\n" in reference
-    assert ".. py:data:: kajitori.api.kinds.core.POD\n" in reference
+    assert ".. autofunction:: kajitori.api.name_of\n" in reference
+    assert ".. autoclass:: kajitori.api.ObjectKey\n" in reference
+    assert ".. py:data:: kajitori.api.POD\n" in reference
 
 
 def test_a_link_to_a_directory_leads_to_its_readme_or_becomes_text(tmp_path):

@@ -30,6 +30,8 @@ def _complete_page(app: Sphinx, name: str, source: list[str]) -> None:
         case "docs/internals/decisions/README":
             text += pages.decision_navigation()
         case "docs/reference/python-api":
+            text += pages.api_navigation()
+        case _ if name.startswith("docs/reference/python/"):
             text += pages.api_reference(text)
     source[0] = text
 

@@ -36,21 +36,30 @@ def decision_navigation() -> str:
     return _toctree(("0*",))
 
 
+def api_navigation() -> str:
+    return _toctree(("python/*",))
+
+
+def stable_names(page: str) -> dict[str, list[str]]:
+    """The names in the tables of a page in `docs/reference/python/`, by the module in the heading above them."""
+    sections = re.split(r"^#+ `(kajitori[\w.]+)`$", page, flags=re.MULTILINE)[1:]
+    return {
+        module: [name for cell, _ in _TABLE_ROW.findall(text) for name in re.findall(r"`(\w+)`", cell)]
+        for module, text in zip(sections[::2], sections[1::2], strict=True)
+    }
+
+
 def api_reference(page: str) -> str:
-    """Signatures and docstrings for the names in the tables of `docs/reference/python-api.md`."""
-    sections = ["\n## Reference\n"]
-    for first, names in _TABLE_ROW.findall(page.partition("\n## Renamed names\n")[0]):
-        if module := re.fullmatch(r"`(kajitori[\w.]*)`", first):
-            sections.append(f"\n### `{module[1]}`\n```{{eval-rst}}\n")
-            sections += (_directive(module[1], name) for name in re.findall(r"`(\w+)`", names))
-            sections.append("```\n")
-    return "".join(sections)
+    """Signatures and docstrings for the names on such a page."""
+    directives = (_directive(module, name) for module, names in stable_names(page).items() for name in names)
+    return f"\n## Reference\n```{{eval-rst}}\n{''.join(directives)}```\n"
 
 
 def _directive(module: str, name: str) -> str:
     value = getattr(importlib.import_module(module), name)
     if isinstance(value, type):
-        return f".. autoclass:: {module}.{name}\n   :members:\n   :undoc-members:\n\n"
+        foreign = ", ".join(base.__name__ for base in value.__mro__ if not base.__module__.startswith("kajitori"))
+        return f".. autoclass:: {module}.{name}\n   :members:\n   :inherited-members: {foreign}\n\n"
     if hasattr(value, "__wrapped__") or hasattr(value, "__code__"):
         return f".. autofunction:: {module}.{name}\n\n"
     return f".. py:data:: {module}.{name}\n\n"
