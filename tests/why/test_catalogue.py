@@ -14,7 +14,7 @@ from kajitori.testing.simulated import simulated_cluster
 from kajitori.why.objects import explain_object
 from kajitori.why.view import View
 from tests.why.catalogue import later, objects, quiet
-from tests.why.catalogue.manifests import claim, volume
+from tests.why.catalogue.manifests import claim, doc, volume
 from tests.why.catalogue.runner import run_case, shell
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("kubectl"), reason="needs kubectl")]
@@ -58,7 +58,9 @@ def test_the_cause_is_found_and_its_fix_works(case, tmp_path):
 
 def test_a_stale_command_does_not_delete_a_claim_that_has_been_bound(tmp_path):
     async def scenario(world):
-        await world.apply([claim("storageClassName: gp2")])
+        await world.apply(
+            [doc("StorageClass", "gp-2", "provisioner: example.com/disk"), claim("storageClassName: gp2")]
+        )
         (cause,) = (await explain_object(world.view(), "pvc", "data", "default")).causes
         await world.apply([volume("storageClassName: gp2")])
         await world.wait(20)

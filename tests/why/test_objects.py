@@ -26,6 +26,7 @@ async def test_a_pending_pod_gets_its_filters_the_nearest_miss_and_the_smallest_
         "  Cause (scheduling, Unschedulable): 0/2 nodes are available: 1 Insufficient cpu, "
         "1 node(s) had untolerated taint(s).",
         "  Fix: to fit on simulated-2, lower the pod's CPU request to 1750m, or free 250m on the node",
+        "  Risk: the pod could run where it is not meant to, or with less than it needs",
         "",
         "  FILTER             REJECTED   REASONS",
         "  TaintToleration    1          1 node(s) had untolerated taint(s)",

@@ -34,8 +34,8 @@ async def test_a_pod_with_the_old_template_of_a_statefulset_must_be_deleted(clus
     assert (await why(cluster, "sts", "db")).summary == "has 0 of 1 pods ready, 0 up to date"
     for found in (await why(cluster, "sts", "db"), await why(cluster, "pod", "db-0")):
         assert reasons(found) == ["OutdatedRevision", "Unschedulable"]
-        (fix,) = [line for line in render(found).splitlines() if "Fix:" in line]
-        assert "kubectl delete pod -n default db-0" in fix
+        assert render(found).count("Fix:") == 1
+        assert "Run: kubectl delete pod/db-0 -n default" in render(found)
     partition = {"spec": {"updateStrategy": {"rollingUpdate": {"partition": 1}}}}
     await cluster.client.patch(apps.STATEFUL_SET, "db", partition, "default")
     await cluster.advance(1)

@@ -54,6 +54,7 @@ def test_findings_and_fixes_need_no_journal_and_no_decision_records():
         assert why("deploy/tainted")["state"] == why("can-i list pods --as jane")["state"] == "broken"
         for command in (
             why("can-i list pods --as jane")["causes"][0]["command"],
+            "kubectl taint node one team-",
             *(e["command"] for e in findings().values()),
         ):
             assert run(command).returncode == 0, command

@@ -31,6 +31,18 @@ LABEL_SLICE_MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 LABEL_SKIP_MIRROR = "endpointslice.kubernetes.io/skip-mirror"
 LABEL_IP_ADDRESS_MANAGED_BY = "ipaddress.kubernetes.io/managed-by"
 
+# Labels and annotations of the tools that manage objects
+LABEL_APP_NAME = "app.kubernetes.io/name"
+LABEL_APP_INSTANCE = "app.kubernetes.io/instance"
+LABEL_APP_MANAGED_BY = "app.kubernetes.io/managed-by"
+LABEL_ADDON_MODE = "addonmanager.kubernetes.io/mode"
+LABEL_ARGO_CD_INSTANCE = "argocd.argoproj.io/instance"
+LABEL_FLUX_HELM_PREFIX = "helm.toolkit.fluxcd.io/"
+LABEL_FLUX_KUSTOMIZE_PREFIX = "kustomize.toolkit.fluxcd.io/"
+ANNOTATION_ARGO_CD_TRACKING = "argocd.argoproj.io/tracking-id"
+ANNOTATION_HELM_RELEASE = "meta.helm.sh/release-name"
+ANNOTATION_HELM_NAMESPACE = "meta.helm.sh/release-namespace"
+
 # Annotations
 ANNOTATION_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 ANNOTATION_CHANGE_CAUSE = "kubernetes.io/change-cause"

@@ -1,4 +1,4 @@
-"""The sections that the report of a failed test gets about its cluster. None contains the data of Secrets."""
+"""The sections that the report of a failed test gets about its cluster. Credentials are masked in all of them."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -15,6 +15,7 @@ from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.handle import Cluster
 from kajitori.why.explanation import WhyError
+from kajitori.why.masking import Mask, decode_secret, find_credentials, hide_credentials
 from kajitori.why.scan import Scan, scan
 from kajitori.why.text import render_scan
 from kajitori.why.view import View
@@ -32,16 +33,16 @@ def sections(cluster: Cluster, since: str) -> Iterator[tuple[str, str]]:
     """Titles and texts. `since` is the revision at which the test began."""
     parts: dict[str, Callable[[], list[str]]] = {
         "findings of kajitori why": lambda: _findings(cluster),
-        "events": lambda: _newest(cluster.events()),
+        "events": lambda: _mask(_newest(cluster.events()), cluster),
         "fault rules": lambda: _newest(_faults(cluster)),
         "last requests of clients": lambda: _newest(_requests(cluster), _REQUESTS_MAX),
-        "logs of pods": lambda: _newest(list(_logs(cluster))),
-        "changes since the test began": lambda: _diffs(list(object_changes(cluster.client, since))),
+        "logs of pods": lambda: _mask(_newest(list(_logs(cluster))), cluster),
+        "changes since the test began": lambda: _mask(_diffs(list(object_changes(cluster.client, since))), cluster),
     }
     for title, lines in parts.items():
         try:
             if text := "\n".join(lines()):
-                yield title, text
+                yield title, hide_credentials(text)
         except (ApiFailure, AssertionError) as error:
             yield title, f"not available: {error}"
         except Exception as error:  # the report of the test itself matters more
@@ -66,6 +67,11 @@ def _findings(cluster: Cluster) -> list[str]:
         except (StatusError, Disconnected, WhyError, TimeoutError) as error:
             return [f"not available: {error}"]
     return render_scan(found).splitlines()[:_LINES_MAX] if found.findings or found.progressing else []
+
+
+def _mask(lines: list[str], cluster: Cluster) -> list[str]:
+    values = [value for secret in cluster.all("secrets") for value in decode_secret(secret)]
+    return Mask([*values, *find_credentials(cluster.all("pods"))]).hide("\n".join(lines)).splitlines()
 
 
 def _faults(cluster: Cluster) -> list[str]:

@@ -36,5 +36,6 @@ async def explain_request(view: View, request: Request) -> Explanation:
         view.note(verdict["reason"])
     if not found.ok:
         finding = await denial(request, view)
-        found.causes.append(denied_request.cause(finding, Ref("", "User", "", request.user), view))
+        finding = replace(finding, root=finding.root or Ref("", "User", "", request.user))
+        found.causes.append(await denied_request.report(finding, None, view))
     return found

@@ -6,6 +6,7 @@ from kajitori.api.meta import Object, name_of
 from kajitori.api.quota_usage import falls_under, usage_of
 from kajitori.api.values import quantity
 from kajitori.why.explanation import Category, Cause
+from kajitori.why.masking import hide_credentials
 
 _PODS = ("", "pods")
 _QUOTA_FIX = "lower the requests or replicas, delete other pods, or raise the quota (`kubectl describe resourcequota`)"
@@ -27,6 +28,7 @@ _BY_WORDS: tuple[tuple[str, Category, str], ...] = (
 
 
 def rejection_cause(reason: str, message: str) -> Cause:
+    message = hide_credentials(message)
     for words, category, fix in _BY_WORDS:
         if words in message:
             return Cause(category, reason, message, fix)

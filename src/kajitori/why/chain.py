@@ -7,6 +7,7 @@ from typing import Literal
 from kajitori.api.meta import Object
 from kajitori.kit.terminal import printable
 from kajitori.why.explanation import Cause
+from kajitori.why.masking import hide_credentials
 from kajitori.why.text import cause_lines, label_line, note_lines
 from kajitori.why.translations import translate_sentence
 
@@ -25,6 +26,9 @@ class Hop:
     message: str
     fix: str = ""
 
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "message", hide_credentials(self.message))
+
     @property
     def subject(self) -> str:
         return f"{self.kind} {self.namespace}/{self.name}" if self.name else self.kind
@@ -37,6 +41,9 @@ class Chain:
     notes: list[str] = field(default_factory=list)
     causes: list[Cause] = field(default_factory=list)
     """The findings about the objects of the hops."""
+
+    def __post_init__(self) -> None:
+        self.subject = hide_credentials(self.subject)
 
     @property
     def ok(self) -> bool:

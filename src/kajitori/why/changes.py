@@ -9,11 +9,14 @@ from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, uid_of
 from kajitori.api.resource import Resource
 from kajitori.history.reading import NoJournal, changes
-from kajitori.why.explanation import Change, Explanation, Ref
+from kajitori.why.explanation import Cause, Change, Explanation, Ref
+from kajitori.why.facts.credentials import mask_for
+from kajitori.why.facts.managers import manager_of
 from kajitori.why.facts.references import references_of
 from kajitori.why.facts.status import state_of
+from kajitori.why.gate.review import Proposal, review_fix
 from kajitori.why.kinds import WORKLOADS, is_a
-from kajitori.why.repairs import Command, address, command_line, create, kubectl, patch, template_of
+from kajitori.why.repairs import Command, create, patch, roll_out, template_of
 from kajitori.why.view import Unreadable, View
 
 _QUERIES_MAX, _ENTRIES, _FIELDS_MAX = 100, 20, 5
@@ -25,26 +28,39 @@ async def add_changes(explanations: Sequence[Explanation], view: View) -> None:
         for index, cause in enumerate(each.causes):
             if cause.root and cause.state != "progressing" and not cause.is_symptom and not cause.change:
                 with suppress(Unreadable):
-                    each.causes[index] = replace(cause, change=await _change_behind(cause.root, view))
+                    each.causes[index] = await _add_change(cause, cause.root, each, view)
 
 
-async def _change_behind(root: Ref, view: View) -> Change | None:
+async def _add_change(cause: Cause, root: Ref, examined: Explanation, view: View) -> Cause:
+    if (found := await _change_behind(root, view)) is None:
+        return cause
+    change, commands = found
+    pod = await view.get(core.POD, examined.name, examined.namespace) if examined.kind == "Pod" else None
+    subject = (await view.owners(pod))[-1] if pod else None
+    mask = await mask_for(pod, view)
+    for each in commands:
+        mask = mask.with_values_of(each.before).with_values_of(each.after)
+    verdict = await review_fix(Proposal(commands, subject, cause.state == "broken", is_undo=True), mask, view)
+    return replace(cause, change=replace(change, fields=mask.hide_in(list(change.fields)), undo=verdict.command))
+
+
+async def _change_behind(root: Ref, view: View) -> tuple[Change, list[Command]] | None:
     """For a workload, the later of the write that ended its health and the last one to a ConfigMap that it uses."""
-    found, resource = [await last_change(root, view)], await view.kind(root.group, root.kind)
+    found = [await last_change(root, view)]
+    resource = await view.kind(root.group, root.kind)
     if resource in WORKLOADS and resource and (workload := await view.get(resource, root.name, root.namespace)):
-        for name in dict.fromkeys(
-            e.name for e in references_of(template_of(workload)["spec"]) if e.kind == "ConfigMap"
-        ):
-            change = await last_change(Ref.to(core.CONFIG_MAP, name, root.namespace), view)
+        references = references_of(template_of(workload)["spec"])
+        for name in dict.fromkeys(each.name for each in references if each.kind == "ConfigMap"):
+            change, undo = await last_change(Ref.to(core.CONFIG_MAP, name, root.namespace), view) or (None, [])
             if change and change.time[:19] >= workload["metadata"]["creationTimestamp"][:19]:
-                again = command_line(kubectl("rollout", "restart", *address(workload)), view.kubectl)
-                is_rolling = change.undo and is_a(workload, apps.DEPLOYMENT, apps.DAEMON_SET)
-                found.append(replace(change, undo=f"{change.undo} && {again}") if is_rolling else change)
-    return max(filter(None, found), key=lambda each: each.time, default=None)
+                is_rolling = undo and is_a(workload, apps.DEPLOYMENT, apps.DAEMON_SET)
+                found.append((change, undo + roll_out(workload) if is_rolling else undo))
+    return max(filter(None, found), key=lambda each: each[0].time, default=None)
 
 
-async def last_change(ref: Ref, view: View) -> Change | None:
-    """The deletion, or the last update of the content. For a workload, the last one while it was healthy."""
+async def last_change(ref: Ref, view: View) -> tuple[Change, list[Command]] | None:
+    """The deletion or the last update of the content, and what would revert it. For a workload, the last update while
+    it was healthy. Its fields are not masked yet."""
     resource = await view.kind(ref.group, ref.kind)
     if resource is None:
         return None
@@ -65,16 +81,16 @@ async def last_change(ref: Ref, view: View) -> Change | None:
         if entry["type"] == "created":
             return None
         if entry["type"] == "deleted" or is_news:
-            undo = command_line(await _undo(entry, ref, resource, view), view.kubectl)
+            undo = await _undo(entry, ref, resource, view)
             user = entry.get("user") or "an unknown user"
-            return Change(ref, entry["type"], f"{entry['time'][:19]}Z", user, fields[:_FIELDS_MAX], undo)
+            return Change(ref, entry["type"], f"{entry['time'][:19]}Z", user, fields[:_FIELDS_MAX]), undo
     return None
 
 
 async def _undo(entry: Object, ref: Ref, resource: Resource, view: View) -> list[Command]:
     before = entry.get("before") or {}
     content = {name: before[name] for name in _CONTENT if name in before}
-    if not content or ref.kind in ("Secret", "Pod", "Node", "PersistentVolumeClaim", "PersistentVolume"):
+    if not content or manager_of(before) or ref.kind in ("Secret", "Pod", "PersistentVolumeClaim"):
         return []
     if entry["type"] == "deleted":
         metadata = {

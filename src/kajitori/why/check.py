@@ -13,7 +13,11 @@ from typing import NamedTuple
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.why.explanation import Category, Cause, Evidence, Ref, State
-from kajitori.why.repairs import Command, command_line
+from kajitori.why.facts.credentials import mask_for
+from kajitori.why.facts.rbac import Request
+from kajitori.why.gate.review import Proposal, review_fix
+from kajitori.why.gate.risks import Risk
+from kajitori.why.repairs import Command
 from kajitori.why.view import View
 
 _PACKAGE = "kajitori.why.checks"
@@ -33,17 +37,20 @@ class Rank(IntEnum):
 
 
 class Text(NamedTuple):
-    """One case of a check. `message` and `fix` are format strings of a finding's parameters."""
+    """One case of a check. `message` and `fix` are format strings of a finding's parameters. A fix with a `risk`
+    never has a command."""
 
     reason: str
     message: str
     fix: str = ""
     category: Category | None = None
+    risk: Risk | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """`root` defaults to the object, or to its workload. `reason` and `category` replace those of the case."""
+    """`root` defaults to the object, or to its workload. `reason`, `category` and `risk` replace those of the case.
+    `commands` are only proposed to the gate. They may grant the `denied` request."""
 
     case: str
     parameters: Mapping[str, object] = field(default_factory=dict)
@@ -54,6 +61,8 @@ class Finding:
     category: Category | None = None
     state: State = "broken"
     is_symptom: bool = False
+    risk: Risk | None = None
+    denied: Request | None = None
 
 
 Findings = AsyncIterator[Finding]
@@ -72,9 +81,15 @@ class Check:
     in_scans: bool
     in_deletion: bool
 
-    def cause(self, finding: Finding, root: Ref, view: View) -> Cause:
+    async def report(self, finding: Finding, obj: Object | None, view: View) -> Cause:
+        """Masks what the finding about an object quotes, and passes its fix through the gate."""
         text = self.cases[finding.case]
-        parameters = {name: str(value).rstrip()[:_PARAMETER_MAX] for name, value in finding.parameters.items()}
+        subject = (await view.owners(obj))[-1] if obj else None
+        mask = await mask_for(obj, view)
+        parameters = {name: mask.hide(str(each)).rstrip()[:_PARAMETER_MAX] for name, each in finding.parameters.items()}
+        risk = finding.risk or text.risk
+        proposal = Proposal(finding.commands, subject, finding.state == "broken", risk, finding.denied)
+        verdict = await review_fix(proposal, mask, view)
         return Cause(
             finding.category or text.category or self.category,
             finding.reason or text.reason,
@@ -83,11 +98,13 @@ class Check:
             self.id,
             finding.case,
             parameters,
-            [each for each in finding.evidence if each.text],
-            command_line(finding.commands, view.kubectl),
-            finding.root or root,
+            [Evidence(each.source, mask.hide(each.text)) for each in finding.evidence if each.text],
+            verdict.command,
+            finding.root or (Ref.of(subject) if subject else None),
             finding.state,
             finding.is_symptom,
+            risk=verdict.risk,
+            owner=verdict.owner,
         )
 
 

@@ -58,7 +58,7 @@ class Examination:
         if not found.root_causes():
             found.causes = await self._apply([each for each in checks if each.rank is Rank.FALLBACK], obj)
         elif any(map(_has_finding, found.children)):
-            found.causes = [replace(each, fix="", command="") if each.is_symptom else each for each in found.causes]
+            found.causes = [each.as_symptom() if each.is_symptom else each for each in found.causes]
         states = [each.state for each in found.causes] + [each.state for each in found.children]
         # That a pod is ready is known, whatever else may not be read.
         if view.has_gaps and not (is_a(obj, core.POD) and is_settled):
@@ -77,7 +77,7 @@ class Examination:
         for each in checks:
             try:
                 async for finding in each.rule(obj, view):
-                    found.append((each.rank, each.cause(finding, Ref.of((await view.owners(obj))[-1]), view)))
+                    found.append((each.rank, await each.report(finding, obj, view)))
             except Unreadable as error:
                 view.note(str(error))
                 view.has_gaps = True
@@ -99,7 +99,7 @@ class Examination:
             if rank is Rank.GENERAL and explained and (not part or explained & {part, ""}):
                 continue
             is_moot = (is_overridden and rank is not Rank.OVERRIDING) or (cause.is_symptom and certain & {part, ""})
-            if (shown := replace(cause, fix="", command="", is_symptom=True) if is_moot else cause) not in causes:
+            if (shown := cause.as_symptom() if is_moot else cause) not in causes:
                 causes.append(shown)
         return causes
 

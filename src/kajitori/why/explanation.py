@@ -1,7 +1,7 @@
 """The result of `kajitori why`."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from typing import Literal, NamedTuple
 
 from kajitori.api.meta import Object, name_of, namespace_of
@@ -97,6 +97,10 @@ class Cause:
     """The harm that the fix could do, which is why it has no command."""
     owner: str = ""
     """What manages the object, such as a Helm release, and the fields to change there."""
+
+    def as_symptom(self) -> "Cause":
+        """Without its fix, which would not help."""
+        return replace(self, fix="", command="", risk="", owner="", is_symptom=True)
 
     def document(self) -> Object:
         texts = ("category", "reason", "message", "fix", "check", "case", "command", "state", "risk", "owner")

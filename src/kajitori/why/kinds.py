@@ -26,6 +26,10 @@ def workload_kind(obj: Object) -> Resource | None:
     return _BY_KIND.get((obj["apiVersion"], obj["kind"]))
 
 
+def has_pod_spec(obj: Object) -> bool:
+    return is_a(obj, core.POD, *WORKLOADS)
+
+
 def is_custom(group: str) -> bool:
     """Whether a group is not one of Kubernetes itself."""
     return "." in group and (not group.endswith(".k8s.io") or group.startswith(("gateway.", "snapshot.")))

@@ -79,7 +79,8 @@ async def _absence(view: View, resource: Resource, name: str, namespace: str) ->
     kind, ref = resource.kind.lower(), Ref.to(resource, name, namespace)
     where, option = (f" in the namespace {namespace!r}", f" -n {namespace}") if resource.namespaced else ("", "")
     text, history = f"{kind} {name!r} was not found{where}", f"`kajitori history {kind}/{name}{option}`"
-    if (change := await last_change(ref, view)) and change.type == "deleted":
+    change, _ = await last_change(ref, view) or (None, [])
+    if change and change.type == "deleted":
         return f"{text}: {change.user} deleted it at {change.time}; {history} shows more"
     if others := await elsewhere(view, resource, name):
         return f"{text}: it exists in {listed(map(namespace_of, others))}; select one with -n"

@@ -11,6 +11,7 @@ from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.client.interface import Client
+from kajitori.why.masking import hide_credentials
 
 _PAGE = 500
 
@@ -24,7 +25,7 @@ class Reader:
         self._domain = ""
 
     def note(self, text: str) -> None:
-        if text not in self._notes:
+        if (text := hide_credentials(text)) not in self._notes:
             self._notes.append(text)
 
     async def cluster_domain(self) -> str:

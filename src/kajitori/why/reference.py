@@ -14,9 +14,11 @@ def _entry(check: Check) -> Iterator[str]:
     kinds = ", ".join(each.kind for each in check.kinds) or "all"
     yield from (f"## {check.id}", "", check.description, "")
     yield f"Kinds: {kinds}." + ("" if check.in_scans else " Not part of a scan.")
-    yield from ("", "| case | message | fix |", "|---|---|---|")
+    yield from ("", "| case | message |", "|---|---|")
     for name, text in check.cases.items():
-        yield f"| `{name}` | {_cell(text.message)} | {_cell(text.fix)} |"
+        further = dict.fromkeys(each for each in re.findall(r"\{\w+\}", text.fix) if each not in text.message)
+        in_fix = f" (fix: {', '.join(further)})" if further else ""
+        yield f"| `{name}` | {_cell(text.message + in_fix)} |"
     yield ""
 
 

@@ -1,14 +1,14 @@
-"""Builds the kubectl commands that apply a fix. Nothing is run. A function returns no command if none is safe."""
+"""Builds the kubectl commands that apply a fix. Nothing is run, and `gate` decides which of them are shown."""
 
 import copy
 import json
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from kajitori.api.kinds import apps, batch, core
-from kajitori.api.meta import Object, controller_of, namespace_of
+from kajitori.api.meta import Object, controller_of
 from kajitori.api.well_known import LABEL_JOB_CONTROLLER_UID
 from kajitori.why.explanation import Ref
 from kajitori.why.kinds import is_a, is_custom
@@ -20,10 +20,16 @@ _JOB_LABELS = ("controller-uid", LABEL_JOB_CONTROLLER_UID)
 
 
 class Command(NamedTuple):
-    """A pipeline of kubectl calls, each given by its arguments. `stdin` goes to the first."""
+    """A pipeline of kubectl calls, each given by its arguments. `stdin` goes to the first.
+
+    The other fields describe its effect for the gate. `shown` has the values that the command line contains."""
 
     calls: Sequence[Sequence[str]]
     stdin: str = ""
+    verb: Literal["", "create", "patch", "recreate", "delete", "restart"] = ""
+    before: Object | None = None
+    after: Object | None = None
+    shown: object = None
 
 
 def command_line(commands: Sequence[Command], program: Sequence[str]) -> str:
@@ -36,10 +42,6 @@ def command_line(commands: Sequence[Command], program: Sequence[str]) -> str:
     return line if line.isprintable() else ""
 
 
-def kubectl(*arguments: str, namespace: str = "") -> list[Command]:
-    return [Command([(*arguments, *(("-n", namespace) if namespace else ()))])]
-
-
 def address(obj: Object) -> tuple[str, ...]:
     """The arguments that name an object."""
     ref = Ref.of(obj)
@@ -48,16 +50,27 @@ def address(obj: Object) -> tuple[str, ...]:
 
 
 def create(document: Object) -> list[Command]:
-    return [Command([("create", "-f", "-")], _json(document))]
+    return [Command([("create", "-f", "-")], _json(document), "create", after=document, shown=document)]
 
 
-def delete(obj: Object, *options: str) -> list[Command]:
-    return kubectl("delete", *address(obj), *options)
+def create_service_account(name: str, namespace: str) -> list[Command]:
+    account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name, "namespace": namespace}}
+    return [Command([("create", "serviceaccount", name, "-n", namespace)], verb="create", after=account)]
+
+
+def delete(obj: Object) -> list[Command]:
+    return [Command([("delete", *address(obj), "--wait=false")], verb="delete", before=obj)]
+
+
+def roll_out(workload: Object) -> list[Command]:
+    return [Command([("rollout", "restart", *address(workload))], verb="restart", before=workload)]
 
 
 def patch(obj: Object, edit: Edit) -> list[Command]:
-    operations = _patch(obj, edit)
-    return kubectl("patch", *address(obj), "--type=json", "-p", _json(operations)) if operations else []
+    after = _apply(obj, edit)
+    operations = list(_operations("", obj, after))
+    call = ("patch", *address(obj), "--type=json", "-p", _json(operations))
+    return [Command([call], verb="patch", before=obj, after=after, shown=operations)] if operations else []
 
 
 def recreate(obj: Object, edit: Edit) -> list[Command]:
@@ -71,13 +84,14 @@ def recreate(obj: Object, edit: Edit) -> list[Command]:
                 for label in _JOB_LABELS:
                     (holder["metadata"].get("labels") or {}).pop(label, None)
 
-    if not _patch(obj, edit):
+    if not (patches := patch(obj, edit)):
         return []
     seen = {"/metadata/uid": obj["metadata"].get("uid"), "/status/phase": (obj.get("status") or {}).get("phase")}
     guards = [{"op": "test", "path": path, "value": value} for path, value in seen.items() if value]
-    operations = _json([*guards, *_patch(obj, for_creation)])
+    operations = _json([*guards, *_operations("", obj, _apply(obj, for_creation))])
     changing = ("patch", "--local", "-f", "-", "-o", "json", "--type=json", "-p", operations)
-    return [Command([("get", *address(obj), "-o", "json"), changing, ("replace", "--force", "-f", "-")])]
+    calls = [("get", *address(obj), "-o", "json"), changing, ("replace", "--force", "-f", "-")]
+    return [patches[0]._replace(calls=calls, verb="recreate")]
 
 
 def template_of(obj: Object) -> Object:
@@ -92,21 +106,19 @@ async def edit_pods(view: View, obj: Object, edit: Edit) -> list[Command]:
     """Changes the pod spec where it comes from. `obj` is a pod or a workload."""
     owners = await view.owners(obj)
     top = owners[-1]
-    if controller_of(top):  # an operator or a kubelet would revert the change
-        return []
     change = recreate if is_a(top, core.POD, batch.JOB) else patch
     commands = change(top, lambda changed: edit(template_of(changed)["spec"]))
     is_rolling = is_a(top, apps.DEPLOYMENT, apps.DAEMON_SET) and not is_updated_on_delete(top)
     if commands and change is patch and len(owners) > 1 and not is_rolling:
-        commands += delete(owners[-2], "--wait=false")
+        commands += delete(owners[-2])
     return commands
 
 
 async def restart(view: View, pod: Object) -> list[Command]:
     top = (await view.owners(pod))[-1]
     if is_a(top, apps.DEPLOYMENT):
-        return kubectl("rollout", "restart", *address(top))
-    return delete(pod, "--wait=false") if controller_of(pod) else []
+        return roll_out(top)
+    return delete(pod) if controller_of(pod) else []
 
 
 def is_updated_on_delete(workload: Object) -> bool:
@@ -122,20 +134,11 @@ def put(document: Object, path: str, value: object) -> None:
     document[last] = value
 
 
-def copy_to(source: Object, namespace: str) -> list[Command]:
-    """Copies an object to another namespace, without showing its content."""
-    metadata = {"name": source["metadata"]["name"], "namespace": namespace}
-    operation = _json([{"op": "replace", "path": "/metadata", "value": metadata}])
-    changing = ("patch", "--local", "-f", "-", "-o", "json", "--type=json", "-p", operation)
-    calls = [("get", *address(source), "-o", "json"), changing, ("create", "-f", "-")]
-    return [Command(calls)] if namespace != namespace_of(source) else []
-
-
-def _patch(obj: Object, edit: Edit) -> list[Object]:
+def _apply(obj: Object, edit: Edit) -> Object:
     with suppress(LookupError):
         edit(changed := copy.deepcopy(obj))
-        return list(_operations("", obj, changed))
-    return []
+        return changed
+    return obj
 
 
 def _operations(path: str, old: Any, new: Any) -> Iterator[Object]:

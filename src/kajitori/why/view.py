@@ -15,6 +15,7 @@ from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.why.exec_stream import Upgrade
 from kajitori.why.kinds import WORKLOADS
+from kajitori.why.masking import hide_credentials
 from kajitori.why.reader import Reader, last_seen
 
 T = TypeVar("T")
@@ -53,7 +54,7 @@ class View:
         self._spent: Counter[str] = Counter()
 
     def note(self, text: str) -> None:
-        if text not in self.notes:
+        if (text := hide_credentials(text)) not in self.notes:
             self.notes.append(text)
 
     async def once(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
@@ -168,6 +169,11 @@ class View:
                 break
             found.append(parent)
         return found
+
+    async def events(self, obj: Object) -> list[Object]:
+        """The object's events of all types, the latest first; none without the permission."""
+        events = await self.some(core.EVENT, namespace_of(obj), fields=f"involvedObject.uid={uid_of(obj)}")
+        return sorted(events, key=last_seen)[::-1]
 
     async def warnings(self, obj: Object) -> list[Object]:
         """The object's Warning events, the latest first; none, and a gap, without the permission."""

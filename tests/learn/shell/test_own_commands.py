@@ -55,11 +55,11 @@ async def test_output_and_exit_code_are_those_of_the_real_commands(tmp_path, mon
 
 async def test_the_fix_that_why_prints_runs_in_the_terminal():
     async with terminal() as (shell, cluster):
-        await run(shell, "kubectl create deployment web --image=a; kubectl rollout pause deploy/web")
-        await run(shell, "kubectl set image deploy/web a=b")
+        await run(shell, "kubectl create deployment web --image=a")
+        await run(shell, "kubectl expose deploy/web --port=80 --selector=app=wbe")
         await cluster.advance(60)
-        (cause,) = json.loads((await run(shell, "kajitori why deploy/web -o json")).out)["causes"]
-        assert (await run(shell, cause["command"])).out == "deployment.apps/web resumed\n"
+        (cause,) = json.loads((await run(shell, "kajitori why svc/web -o json")).out)["causes"]
+        assert (await run(shell, cause["command"])).out == "service/web patched\n"
 
 
 async def test_other_commands_and_options_are_rejected_by_name():

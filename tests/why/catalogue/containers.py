@@ -84,6 +84,7 @@ CASES = [
         [app("imagePullPolicy: Never, image: 'shop/busybox:test'")],
         "image-pull/similar",
         "library/busybox:test",
+        [app()],
     ),
     Case("misspelled-service-name", [[*API, client("http://ordres")]], "dependency-address/misspelled", "orders"),
     Case("client-uses-the-target-port", [[*API, client("http://orders:8080")]], "dependency-address/port", "ports 80"),

@@ -12,6 +12,7 @@ from tests.why.catalogue.manifests import (
     claim,
     doc,
     ingress,
+    merge,
     scaler,
     service,
     volume,
@@ -121,6 +122,7 @@ CASES = [
         [doc("ResourceQuota", "team", "spec: {hard: {pods: 1}}"), WEB, UPDATE],
         "creation-rejected/quota",
         "exceeded quota",
+        [merge("quota/team", "spec: {hard: {pods: 2}}")],
     ),
     Case(
         "quota-blocks-a-claim-template",
@@ -134,6 +136,7 @@ CASES = [
         ],
         "creation-rejected/quota",
         "exceeded quota",
+        [merge("quota/team", "spec: {hard: {persistentvolumeclaims: 1}}")],
         ask="sts/web",
     ),
     Case(
@@ -152,6 +155,7 @@ CASES = [
         [[*ORDERS, CLIENT], "scale deployment/orders --replicas=0", REFUSED],
         "service-selector/scaled_to_zero",
         "scaled to zero",
+        ["scale deployment/orders --replicas=1"],
     ),
     Case(
         "dependency-behind-a-policy",
@@ -166,6 +170,7 @@ CASES = [
         ],
         "dependency-policy/blocked",
         "only-shop",
+        [doc("NetworkPolicy", "local", "spec: {podSelector: {}, ingress: [{from: [{podSelector: {}}]}]}")],
     ),
     Case(
         "shadowed-variable",
@@ -226,6 +231,7 @@ CASES = [
         [*GATEWAYS, route("name: gate, namespace: kube-public")],
         "gateway-reference/no_gateway",
         "have it: default",
+        [route()],
         ask="httproute/web",
         then=[ROUTED],
     ),
@@ -302,6 +308,7 @@ CASES = [
         ],
         "denied-request/account",
         "runner",
+        ["set serviceaccount deployment/web runner"],
     ),
     Case(
         "key-removed-from-a-config-map",

@@ -1,5 +1,6 @@
 """Short forms of the catalogue's manifests. Text arguments are YAML in flow style, without the outer braces."""
 
+import json
 from dataclasses import dataclass
 
 import yaml
@@ -8,7 +9,7 @@ from kajitori.api.registry import BUILTIN
 
 IMAGE = "busybox:test"
 _VERSIONS = {each.kind: each.api_version for each in reversed(BUILTIN)} | {"HorizontalPodAutoscaler": "autoscaling/v2"}
-_VERSIONS |= dict.fromkeys(("Gateway", "GatewayClass", "HTTPRoute"), "gateway.networking.k8s.io/v1")
+_VERSIONS |= dict.fromkeys(("Gateway", "GatewayClass", "HTTPRoute", "ReferenceGrant"), "gateway.networking.k8s.io/v1")
 _VERSIONS |= {"Database": "example.com/v1"}
 
 
@@ -75,6 +76,11 @@ def claim(spec="", name="data"):
 def volume(spec="", name="disk"):
     own = "storageClassName: manual, accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: /data}"
     return doc("PersistentVolume", name) | {"spec": flow(own) | flow(spec)}
+
+
+def merge(target, text):
+    """A step that patches an object."""
+    return f"patch {target} --type=merge -p '{json.dumps(flow(text))}'"
 
 
 def behave(*rules):

@@ -17,6 +17,7 @@ from tests.why.catalogue.manifests import (
     doc,
     flow,
     ingress,
+    merge,
     scaler,
     service,
     volume,
@@ -54,6 +55,12 @@ GATEWAYS = [
     f"patch gatewayclass/own {ACCEPT}",
     f"patch gateway/gate {ACCEPT}",
 ]
+GRANT = doc(
+    "ReferenceGrant",
+    "other/api",
+    "spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: default}], "
+    "to: [{group: '', kind: Service}]}",
+)
 HOOK = (
     "webhooks: [{name: check.example.com, admissionReviewVersions: [v1], sideEffects: None, "
     "clientConfig: {service: {namespace: default, name: hook}}, rules: [{apiGroups: [''], apiVersions: "
@@ -106,6 +113,7 @@ _CONFIGURATION = [
         [[OTHER, doc("ConfigMap", "other/settings"), FROM_SETTINGS]],
         "missing-reference/elsewhere",
         "in other",
+        [SETTINGS],
     ),
     Case(
         "secret-in-another-namespace",
@@ -242,16 +250,35 @@ _CONTAINERS = [
     ),
 ]
 _SCHEDULING = [
-    Case("cpu-without-its-unit", [app(requests("cpu: 500"))], "unschedulable/no_fit", "Insufficient cpu"),
-    Case("memory-beyond-any-node", [app(requests("memory: 512Gi"))], "unschedulable/no_fit", "memory request"),
+    Case(
+        "cpu-without-its-unit",
+        [app(requests("cpu: 500"))],
+        "unschedulable/no_fit",
+        "Insufficient cpu",
+        [app(requests("cpu: 500m"))],
+    ),
+    Case(
+        "memory-beyond-any-node",
+        [app(requests("memory: 512Gi"))],
+        "unschedulable/no_fit",
+        "memory request",
+        [app(requests("memory: 512Mi"))],
+    ),
     Case("no-gpu", [app("resources: {limits: {nvidia.com/gpu: 1}}")], "unschedulable/no_fit", "nvidia.com/gpu", [WEB]),
     Case(
         "untolerated-taint",
         [nodes("spec: {taints: [{key: team, value: a, effect: NoSchedule}]}"), WEB],
         "unschedulable/no_fit",
         "team=a",
+        [app(pod="tolerations: [{key: team, value: a}]")],
     ),
-    Case("cordoned-nodes", [nodes("spec: {unschedulable: true}"), WEB], "unschedulable/no_fit", "uncordon"),
+    Case(
+        "cordoned-nodes",
+        [nodes("spec: {unschedulable: true}"), WEB],
+        "unschedulable/no_fit",
+        "uncordon",
+        ["uncordon simulated-1"],
+    ),
     Case(
         "misspelled-node-selector",
         [app(pod="nodeSelector: {kubernetes.io/os: Linux}")],
@@ -270,18 +297,26 @@ _SCHEDULING = [
         [app(pod=APART, spec="replicas: 2"), "scale deployment/web --replicas=3"],
         "unschedulable/no_fit",
         "anti-affinity",
+        [
+            merge(
+                "deploy/web",
+                "spec: {strategy: {rollingUpdate: {maxUnavailable: 2}}, template: {spec: {affinity: null}}}",
+            )
+        ],
     ),
     Case(
         "affinity-to-an-absent-pod",
         [app(pod=APART.replace("AntiA", "A").replace("app: web", "app: cache"))],
         "unschedulable/no_fit",
         "affinity",
+        [WEB],
     ),
     Case(
         "spread-over-absent-zones",
         [app(pod="topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule}]")],
         "unschedulable/no_fit",
         "ScheduleAnyway",
+        [WEB],
     ),
     Case(
         "host-port-taken",
@@ -290,7 +325,7 @@ _SCHEDULING = [
         "hostPort",
         [WEB],
     ),
-    Case("absent-scheduler", [app(pod="schedulerName: volcano")], "unschedulable/no_scheduler", "volcano"),
+    Case("absent-scheduler", [app(pod="schedulerName: volcano")], "unschedulable/no_scheduler", "volcano", [WEB]),
     Case(
         "scheduling-gate",
         [app(pod="schedulingGates: [{name: example.com/wait}]")],
@@ -316,7 +351,7 @@ _SCHEDULING = [
         "rollout-deadlock/surge",
         "Insufficient cpu",
     ),
-    Case("absent-node-name", [app(pod="nodeName: gone")], "node-down/absent", "gone"),
+    Case("absent-node-name", [app(pod="nodeName: gone")], "node-down/absent", "gone", [WEB]),
     Case(
         "lost-node",
         [
@@ -343,6 +378,7 @@ _ADMISSION = [
         [[ACCOUNT, app(pod="serviceAccountName: runer")]],
         "creation-rejected/misspelled",
         "to runner",
+        [app(pod="serviceAccountName: runner")],
     ),
     Case(
         "absent-priority-class",
@@ -359,12 +395,14 @@ _ADMISSION = [
         [doc("ResourceQuota", "team", "spec: {hard: {pods: 1}}"), app(spec="replicas: 3")],
         "creation-rejected/quota",
         "quota team",
+        [merge("quota/team", "spec: {hard: {pods: 3}}")],
     ),
     Case(
         "quota-of-memory",
         [doc("ResourceQuota", "team", "spec: {hard: {requests.memory: 1Gi}}"), app(requests("memory: 2Gi"))],
         "creation-rejected/quota",
         "requests.memory",
+        [merge("quota/team", "spec: {hard: {requests.memory: 2Gi}}")],
     ),
     Case(
         "quota-needs-requests",
@@ -413,12 +451,19 @@ _ADMISSION = [
     ),
 ]
 _WORKLOADS = [
-    Case("paused-rollout", [WEB, "rollout pause deployment/web", UPDATE], "workload-held/paused", "paused"),
+    Case(
+        "paused-rollout",
+        [WEB, "rollout pause deployment/web", UPDATE],
+        "workload-held/paused",
+        "paused",
+        ["rollout resume deployment/web"],
+    ),
     Case(
         "suspended-cronjob",
         [app(kind="CronJob", spec="schedule: '@daily', suspend: true")],
         "workload-held/suspended",
         "suspend",
+        [merge("cj/web", "spec: {suspend: false}")],
         ask="cj/web",
         in_scan=False,
     ),
@@ -475,6 +520,7 @@ _WORKLOADS = [
         ],
         "blocked-drain/strict",
         "default/keep",
+        [budget("maxUnavailable: 1")],
         ask="node/simulated-1",
     ),
     Case(
@@ -482,6 +528,7 @@ _WORKLOADS = [
         [[WEB, budget("maxUnavailable: 0")]],
         "blocked-drain/strict",
         "no eviction",
+        [budget("maxUnavailable: 1")],
         ask="pdb/keep",
         in_scan=False,
     ),
@@ -503,7 +550,14 @@ _STORAGE = [
         "missing-claim/misspelled",
         "data does",
     ),
-    Case("absent-storage-class", [claim("storageClassName: gp2")], "unbound-claim/no_class", "gp2", ask="pvc/data"),
+    Case(
+        "absent-storage-class",
+        [claim("storageClassName: gp2")],
+        "unbound-claim/no_class",
+        "gp2",
+        ["delete pvc data", [volume(), claim()]],
+        ask="pvc/data",
+    ),
     Case(
         "volume-too-small",
         [[volume("capacity: {storage: 100Mi}"), claim(), app(pod=DATA)]],
@@ -523,6 +577,7 @@ _STORAGE = [
         [[volume(), claim()], 20, "delete pvc data", [claim(), app(pod=DATA)]],
         "unbound-claim/released",
         "disk",
+        [merge("pv/disk", "spec: {claimRef: null}")],
     ),
     Case(
         "no-static-volume",
@@ -560,6 +615,7 @@ _DELETION = [
         ],
         "stuck-deletion/finalizer",
         "other/held",
+        [merge("cm/held -n other", "metadata: {finalizers: []}")],
         ask="ns/other",
     ),
     Case(
@@ -571,6 +627,7 @@ _DELETION = [
         ],
         "stuck-deletion/finalizer",
         "example.com/x",
+        [merge("database/main", "metadata: {finalizers: []}")],
         ask="db/main",
     ),
     Case(
@@ -582,6 +639,7 @@ _DELETION = [
         ],
         "stuck-deletion/finalizer",
         "default/main",
+        [merge("database/main", "metadata: {finalizers: []}")],
         ask="crd/databases.example.com",
     ),
 ]
@@ -605,6 +663,7 @@ _TRAFFIC = [
         [[app(PORT, spec="replicas: 0"), service()]],
         "service-selector/scaled_to_zero",
         "zero",
+        ["scale deployment/web --replicas=1"],
         ask="svc/web",
     ),
     Case(
@@ -615,7 +674,14 @@ _TRAFFIC = [
         [WEB],
         "svc/web",
     ),
-    Case("undeclared-target-port", [[WEB, service("port: 80")]], "service-port/undeclared", "8080", ask="svc/web"),
+    Case(
+        "undeclared-target-port",
+        [[WEB, service("port: 80")]],
+        "service-port/undeclared",
+        "8080",
+        [service()],
+        ask="svc/web",
+    ),
     Case(
         "absent-port-name", [[WEB, service("port: 80, targetPort: web")]], "service-port/unnamed", "8080", ask="svc/web"
     ),
@@ -631,6 +697,7 @@ _TRAFFIC = [
         [[WEB, service(spec="internalTrafficPolicy: Local")]],
         "service-traffic/local",
         "Local",
+        [service(spec="internalTrafficPolicy: Cluster")],
         ask="svc/web",
     ),
     Case(
@@ -707,6 +774,7 @@ _TRAFFIC = [
         [*GATEWAYS, route("name: gate, sectionName: https")],
         "gateway-reference/no_listener",
         "https",
+        [route()],
         ask="httproute/web",
         then=[ROUTED],
     ),
@@ -723,6 +791,7 @@ _TRAFFIC = [
         ],
         "backend-reference/grant",
         "ReferenceGrant",
+        [GRANT],
         ask="httproute/web",
         then=[ROUTED],
     ),
@@ -733,6 +802,7 @@ _OTHERS = [
         [[ACCOUNT, READER, binding("kind: ServiceAccount, name: runner, namespace: kube-public")]],
         "role-binding/elsewhere",
         "kube-public",
+        [binding("kind: ServiceAccount, name: runner")],
         ask="sa/runner",
     ),
     Case(
@@ -740,6 +810,7 @@ _OTHERS = [
         [[ACCOUNT, READER, binding("kind: User, name: runner")]],
         "role-binding/user",
         "User",
+        [binding("kind: ServiceAccount, name: runner")],
         ask="sa/runner",
         in_scan=False,
     ),

@@ -1,7 +1,7 @@
 """Failures of real programs that lie in their files, variables, arguments and addresses. The image has only busybox."""
 
 from tests.why.catalogue.containers import API, NEEDS, SERVE, SERVER, client, probed
-from tests.why.catalogue.manifests import PORT, Case, app, doc, service
+from tests.why.catalogue.manifests import PORT, Case, app, doc, merge, service
 
 RESTART = "rollout restart deployment/web"
 READS = "cat /etc/app/app.conf && sleep 9999"
@@ -197,6 +197,7 @@ _WORDS = [
         ],
         "api-access/no_token",
         "automount",
+        [merge("deploy/web", "spec: {template: {spec: {automountServiceAccountToken: true}}}")],
     ),
     Case(
         "job-whose-log-is-deleted",
@@ -228,7 +229,13 @@ _ADDRESSES = [
         ask="svc/web",
     ),
     Case("probe-in-one-word", [probed("readiness", "exec: {command: ['ls /']}")], "probe-failure/one_word", "sh -c"),
-    Case("localhost-as-in-compose", [[*API, client("http://localhost:80")]], "literal-address/loopback", "orders"),
+    Case(
+        "localhost-as-in-compose",
+        [[*API, client("http://localhost:80")]],
+        "literal-address/loopback",
+        "orders",
+        [client()],
+    ),
     Case(
         "name-without-its-namespace",
         [[*API, client("http://orders.svc.cluster.local")]],

@@ -13,6 +13,7 @@ from tests.why.catalogue.manifests import (
     claim,
     doc,
     ingress,
+    merge,
     scaler,
     service,
     volume,
@@ -100,6 +101,7 @@ _AROUND = [
         [[*ORDERS, app("env: [{name: ORDERS_HOST, value: ordres}]")]],
         "dependency-address/misspelled",
         "orders",
+        ["set env deployment/web ORDERS_HOST=orders"],
         in_scan=False,
     ),
     Case(
@@ -136,12 +138,20 @@ _AROUND = [
     ),
 ]
 _HELD = [
-    Case("deployment-at-zero", [app(spec="replicas: 0")], "workload-held/zero", "replicas", in_scan=False),
+    Case(
+        "deployment-at-zero",
+        [app(spec="replicas: 0")],
+        "workload-held/zero",
+        "replicas",
+        ["scale deployment/web --replicas=1"],
+        in_scan=False,
+    ),
     Case(
         "forgotten-partition",
         [app(kind="StatefulSet", spec="replicas: 2, updateStrategy: {rollingUpdate: {partition: 1}}"), 5, NEW_IMAGE],
         "workload-held/partition",
         "partition 1",
+        [merge("sts/web", "spec: {updateStrategy: {rollingUpdate: {partition: 0}}}")],
         ask="sts/web",
         in_scan=False,
     ),
@@ -150,6 +160,7 @@ _HELD = [
         [app(kind="StatefulSet", spec="updateStrategy: {type: OnDelete}"), 5, NEW_IMAGE],
         "workload-held/on_delete",
         "OnDelete",
+        ["delete pod web-0 --wait=false"],
         ask="sts/web",
         in_scan=False,
     ),
@@ -158,6 +169,7 @@ _HELD = [
         [[SETTINGS, FROM_SETTINGS], 10, doc("ConfigMap", "settings", "data: {log_level: debug}")],
         "stale-environment/stale",
         "old variables",
+        ["rollout restart deployment/web"],
         in_scan=False,
     ),
     Case(
@@ -165,6 +177,7 @@ _HELD = [
         ["taint node simulated-1 gpu=yes:NoSchedule", app(kind="DaemonSet")],
         "daemon-coverage/taint",
         "gpu=yes",
+        [app(pod="tolerations: [{key: gpu, operator: Exists}]", kind="DaemonSet")],
         ask="ds/web",
         in_scan=False,
     ),
@@ -340,6 +353,7 @@ _LOGGED = [
         [[behave("labels: {app: web}, logs: 'Server listening on port 3000'"), app(), service()]],
         "announced-port/other",
         "on 3000",
+        [service("port: 80, targetPort: 3000")],
         ask="svc/web",
     ),
     Case(
@@ -353,6 +367,7 @@ _LOGGED = [
         ],
         "dependency-address/port",
         "site.conf",
+        [doc("ConfigMap", "proxy", "data: {site.conf: 'proxy_pass http://orders;'}")],
         in_scan=False,
     ),
     Case(
@@ -378,6 +393,7 @@ _LOGGED = [
         ],
         "role-rule/unserved",
         "'apps'",
+        [doc("Role", "reader", "rules: [{apiGroups: [apps], resources: [deployments], verbs: [get]}]")],
         ask="sa/runner",
         in_scan=False,
     ),
@@ -386,6 +402,7 @@ _LOGGED = [
         [[*ORDERS, egress("to: [{podSelector: {}}]"), CLIENT, logging("lookup orders on 10.0.0.10:53: i/o timeout")]],
         "dependency-policy/dns",
         "DNS",
+        [egress("ports: [{port: 53, protocol: UDP}]", "dns")],
         then=[behave()],
     ),
     Case(
@@ -415,6 +432,7 @@ _LOGGED = [
         ],
         "literal-address/loopback",
         "orders",
+        ["set env deployment/web DB_HOST=orders"],
         then=[behave(), "delete pods --all --wait=false"],
     ),
     Case(
@@ -481,6 +499,7 @@ _LOGGED = [
         [doc("ResourceQuota", "team", "spec: {hard: {count/replicasets.apps: 1}}"), WEB, 5, app("image: 'web:2'")],
         "creation-rejected/quota",
         "replicasets",
+        [merge("quota/team", "spec: {hard: {count/replicasets.apps: 2}}")],
     ),
     Case(
         "jobs-that-replace-each-other",

@@ -10,6 +10,7 @@ from kajitori.why.explanation import WhyError
 from kajitori.why.objects import explain_object
 from kajitori.why.scan import scan
 from kajitori.why.text import cause_lines, render, render_scan
+from tests.why.catalogue.bystanders import BYSTANDERS, observe_bystanders
 
 
 async def shell(line, **environment):
@@ -22,12 +23,16 @@ async def shell(line, **environment):
 
 async def run_case(case, world):
     """`world` has a `client` and a `namespace`, and can `view`, `apply`, `run`, `wait` and `eventually`."""
+    if case.repair is None:
+        await world.apply(BYSTANDERS)
     await _perform(case.steps, world)
     cause = await world.eventually(lambda: _diagnosis(case, world))
     if case.repair is None:
         command = cause.command or (cause.change and cause.change.undo)
         assert command, f"there is no command: {cause}"
+        before = await observe_bystanders(world)
         await world.run(command)
+        assert await observe_bystanders(world) == before, command
     else:
         assert cause.fix and not cause.command, f"the command would not be tested: {cause}"
         await _perform(case.repair, world)

@@ -78,7 +78,7 @@ def _described(plugin: Filter, pod: PodView, row: int, nodes: NodeTable, reasons
     if isinstance(plugin, ResourceFilter):
         found += _resources(plugin, pod, row, nodes)
     elif isinstance(plugin, NodeUnschedulable):
-        found.append(("is cordoned", f"run `kubectl uncordon {node}`"))
+        found.append(("is cordoned", "uncordon the node"))
     elif isinstance(plugin, TaintToleration):
         return list(_taints(pod, row, nodes))
     elif isinstance(plugin, NodeAffinity) and plugin.enforced not in reasons:
@@ -131,7 +131,7 @@ def _taints(pod: PodView, row: int, nodes: NodeTable) -> Iterator[Obstacle]:
             if key.startswith("node.kubernetes.io/"):
                 fix = f"repair the node; see `kubectl describe node {nodes.names[row]}`"
             else:
-                fix = f"add a toleration for it, or run `kubectl taint node {nodes.names[row]} {taint}-`"
+                fix = f"tolerate the taint {taint}"
             yield f"has the taint {taint}", fix
 
 
@@ -141,8 +141,10 @@ def _labels(pod: PodView, node: str, labels: dict[str, str]) -> Iterator[Obstacl
 
     for key, value in (pod.spec.get("nodeSelector") or {}).items():
         if labels.get(key) != value:
-            command = f"kubectl label node {node} {key}={value}{' --overwrite' if key in labels else ''}"
-            yield f"lacks the label {key}={value}{actual(key)}", f"change the nodeSelector, or run `{command}`"
+            yield (
+                f"lacks the label {key}={value}{actual(key)}",
+                f"change the nodeSelector {key}={value}, or label the node",
+            )
     unmet_by_term = [
         [
             f"{each['key']} {each['operator']} {', '.join(each.get('values') or ())}".rstrip() + actual(each["key"])

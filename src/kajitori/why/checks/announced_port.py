@@ -9,17 +9,16 @@ from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers, port_number
 from kajitori.why.facts.logs import log_of
-from kajitori.why.facts.services import pods_of
+from kajitori.why.facts.services import AUXILIARY_PORT, pods_of
 from kajitori.why.facts.sockets import sockets_of
 from kajitori.why.facts.status import is_healthy
-from kajitori.why.repairs import patch
+from kajitori.why.gate.risks import Risk
 from kajitori.why.view import View
 
 _ANNOUNCED = re.compile(
     r"(?i)\b(?:listening|(?:running|started|serving) (?:on|at))\b.{0,30}?"
     r"(?:(?P<host>127\.0\.0\.1|localhost|0\.0\.0\.0|\[::\]| ):|\bport(?:\(s\))?\W{1,2})(?P<port>\d{2,5})\b"
 )
-_AUXILIARY = re.compile(r"(?i)metric|health|admin|debug|pprof|management")
 _LEADS = "port {port} leads to port {target}, but the log of {workload} says that it listens "
 
 
@@ -27,7 +26,12 @@ _LEADS = "port {port} leads to port {target}, but the log of {workload} says tha
     "network",
     core.SERVICE,
     rank=Rank.GENERAL,
-    other=Text("NotListening", _LEADS + "on {actual}", "correct the targetPort, or the application's port"),
+    other=Text(
+        "NotListening",
+        _LEADS + "on {actual}",
+        "correct the targetPort, or the application's port",
+        risk=Risk.UNCONFIRMED,
+    ),
     loopback=Text("NotListening", _LEADS + "only on loopback", "make the application listen on 0.0.0.0"),
 )
 async def find(service: Object, view: View) -> Findings:
@@ -35,7 +39,7 @@ async def find(service: Object, view: View) -> Findings:
     if pod is None or len(ports) != 1 or len(pod["spec"]["containers"]) != 1 or await sockets_of(pod, view):
         return
     log = await log_of(list(containers(pod))[-1], view)
-    matches = [each for each in map(_ANNOUNCED.search, log.lines) if each and not _AUXILIARY.search(each.string)]
+    matches = [each for each in map(_ANNOUNCED.search, log.lines) if each and not AUXILIARY_PORT.search(each.string)]
     declared = {"ports": [port for each in containers_of(pod["spec"]) for port in each.get("ports") or ()]}
     target, workload = port_number(declared, ports[0]["targetPort"]), Ref.of((await view.owners(pod))[-1])
     own, about = [e for e in matches if int(e["port"]) == target], {"port": ports[0]["port"], "target": target}
@@ -44,6 +48,5 @@ async def find(service: Object, view: View) -> Findings:
             "loopback", about | {"workload": workload}, [log.evidence(own[0])], root=workload, state="unknown"
         )
     elif target and not own and len(actual := {int(each["port"]) for each in matches}) == 1:
-        commands = patch(service, lambda each: each["spec"]["ports"][0].update(targetPort=min(actual)))
         about |= {"workload": workload, "actual": min(actual)}
-        yield Finding("other", about, [log.evidence(matches[0])], commands, state="unknown")
+        yield Finding("other", about, [log.evidence(matches[0])], state="unknown")

@@ -13,7 +13,8 @@ from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.mounts import mount_at
 from kajitori.why.facts.rbac import DENIAL
-from kajitori.why.repairs import edit_pods, kubectl, restart
+from kajitori.why.gate.risks import Risk
+from kajitori.why.repairs import create_service_account, restart
 from kajitori.why.view import Unreadable, View
 
 _DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -28,6 +29,7 @@ _API_SERVER = re.compile(r"kubernetes\.default|KUBERNETES_SERVICE_HOST|//kuberne
         "NoToken",
         "container {container} has no token for the API, because automountServiceAccountToken is false",
         "set automountServiceAccountToken to true in the pod's spec",
+        risk=Risk.PERMISSIONS,
     ),
     no_account=Text(
         "NoAccount",
@@ -44,7 +46,7 @@ async def find(pod: Object, view: View) -> Findings:
     account, namespace = pod["spec"].get("serviceAccountName", "default"), namespace_of(pod)
     with suppress(Unreadable):
         if account != "default" and is_active(pod) and not await view.get(core.SERVICE_ACCOUNT, account, namespace):
-            commands = kubectl("create", "serviceaccount", account, namespace=namespace) + await restart(view, pod)
+            commands = create_service_account(account, namespace) + await restart(view, pod)
             yield Finding(
                 "no_account", {"account": account}, (), commands, Ref.to(core.SERVICE_ACCOUNT, account, namespace)
             )
@@ -56,8 +58,7 @@ async def find(pod: Object, view: View) -> Findings:
             {"container": each.name, "account": pod["spec"].get("serviceAccountName")},
         )
         if not mount_at(each, _DIRECTORY) and (match := log.search(_NO_TOKEN)):
-            commands = await edit_pods(view, pod, lambda spec: spec.update(automountServiceAccountToken=True))
-            yield Finding("no_token", about, [log.evidence(match)], commands)
+            yield Finding("no_token", about, [log.evidence(match)])
         elif (
             "403" in failure.line
             and _API_SERVER.search(" ".join([*each.words, failure.line]))

@@ -10,8 +10,9 @@ from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, listed, similar_object
 from kajitori.why.facts.services import FRONTS, ROUTES, Backend, backends_of, intended_port, port_numbers, port_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
-from kajitori.why.repairs import create, patch
+from kajitori.why.repairs import patch
 from kajitori.why.view import View
 
 _ABSENT = "its backend, Service {name}, does not exist in the namespace {namespace}"
@@ -31,6 +32,7 @@ _ABSENT = "its backend, Service {name}, does not exist in the namespace {namespa
         "RefNotPermitted",
         "no ReferenceGrant in {namespace} allows it to use Service {name}",
         "create a ReferenceGrant there",
+        risk=Risk.NAMESPACE,
     ),
 )
 async def find(obj: Object, view: View) -> Findings:
@@ -55,16 +57,7 @@ async def find(obj: Object, view: View) -> Findings:
         elif is_a(obj, *ROUTES) and each.namespace != namespace_of(obj):
             grants = ReferenceGrants(await view.all(gateway.REFERENCE_GRANT, each.namespace))
             if not grants.allow(obj["kind"], namespace_of(obj), "Service", key_of(service)):
-                source = {"group": gateway.GROUP, "kind": obj["kind"], "namespace": namespace_of(obj)}
-                spec = {"from": [source], "to": [{"group": "", "kind": "Service", "name": each.name}]}
-                metadata = {"name": f"{each.name}-from-{namespace_of(obj)}", "namespace": each.namespace}
-                grant = {
-                    "apiVersion": gateway.REFERENCE_GRANT.api_version,
-                    "kind": "ReferenceGrant",
-                    "metadata": metadata,
-                    "spec": spec,
-                }
-                yield Finding("grant", about, commands=create(grant))
+                yield Finding("grant", about)
 
 
 def _change(wrong: Backend, fields: Object, obj: Object) -> None:

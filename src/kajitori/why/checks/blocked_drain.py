@@ -8,8 +8,8 @@ from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.status import status_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
-from kajitori.why.repairs import patch
 from kajitori.why.view import View, selected
 
 _ALLOWS = "PodDisruptionBudget {budget} allows no eviction of {pods}"
@@ -23,6 +23,7 @@ _ALLOWS = "PodDisruptionBudget {budget} allows no eviction of {pods}"
         "DisruptionBudget",
         _ALLOWS + ", although all {expected} of its pods are healthy",
         "add a replica, or let the budget allow one unavailable pod",
+        risk=Risk.PROTECTION,
     ),
     unhealthy=Text(
         "DisruptionBudget",
@@ -38,10 +39,14 @@ _ALLOWS = "PodDisruptionBudget {budget} allows no eviction of {pods}"
         "LocalData",
         "a drain stops at pods with an emptyDir: {pods}",
         "drain with --delete-emptydir-data, if that data may be lost",
+        risk=Risk.DATA,
     ),
     no_pods=Text("NoPods", "it selects no pod", "correct its selector"),
     unmanaged=Text(
-        "UnmanagedPod", "a drain stops at pods without a controller: {pods}", "delete them, or drain with --force"
+        "UnmanagedPod",
+        "a drain stops at pods without a controller: {pods}",
+        "delete them, or drain with --force",
+        risk=Risk.DATA,
     ),
 )
 async def find(obj: Object, view: View) -> Findings:
@@ -83,9 +88,4 @@ def _blocking(budget: Object, pods: list[Object]) -> Finding:
     about = {"budget": key_of(budget), "pods": listed(map(name_of, pods)), "healthy": healthy, "expected": expected}
     if healthy < expected:
         return Finding("unhealthy", about, root=Ref.of(budget), is_symptom=True)
-    return Finding("strict", about, commands=patch(budget, _allow_one), root=Ref.of(budget))
-
-
-def _allow_one(budget: Object) -> None:
-    budget["spec"].pop("minAvailable", None)
-    budget["spec"]["maxUnavailable"] = 1
+    return Finding("strict", about, root=Ref.of(budget))

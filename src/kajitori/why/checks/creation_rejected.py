@@ -1,28 +1,27 @@
 """Admission rejects the pods of a workload: a quota, a LimitRange, Pod Security, a webhook, or a missing object."""
 
 import re
-from contextlib import suppress
 from functools import partial
 
 from kajitori.api.kinds import core, scheduling
 from kajitori.api.kinds.node import RUNTIME_CLASS
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
-from kajitori.api.objects.pods import containers_of, is_active
-from kajitori.api.values import quantity
+from kajitori.api.objects.pods import containers_of
 from kajitori.why.admission import rejection_cause
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.creation import creation_error, failing_webhook, owned_by, pods_wanted
+from kajitori.why.facts.creation import creation_error, failing_webhook
 from kajitori.why.facts.names import listed, similar_object
 from kajitori.why.facts.services import backends_of, selects
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import WORKLOADS
-from kajitori.why.repairs import Command, edit_pods, kubectl, patch, put, template_of
-from kajitori.why.view import Unreadable, View
+from kajitori.why.repairs import create_service_account, edit_pods, put, template_of
+from kajitori.why.view import View
 
 _MISSING = re.compile(
     r'serviceaccount "([^"]+)" not found|no PriorityClass with name (\S+)|RuntimeClass "([^"]+)" not found'
 )
-_QUOTA = re.compile(r"exceeded quota: ([^,]+), requested: (\S+), used: (\S+), limited: (\S+)")
+_QUOTA = re.compile(r"exceeded quota: ([^,]+),")
 _RESTRICTED = ("allowPrivilegeEscalation", "unrestricted capabilities", "runAsNonRoot", "seccompProfile")
 
 
@@ -30,15 +29,19 @@ _RESTRICTED = ("allowPrivilegeEscalation", "unrestricted capabilities", "runAsNo
     "admission",
     *WORKLOADS,
     account=Text("FailedCreate", "{error}", "create the ServiceAccount, or correct serviceAccountName"),
-    misspelled=Text("FailedCreate", "{error}", "set {field} to {similar}"),
+    misspelled=Text("FailedCreate", "{error}", "create it, or set {field} to {similar} if that was meant"),
     quota=Text(
         "FailedCreate",
         "{error}",
         "lower the requests or replicas, delete other pods, or raise the quota {quota}",
         "quota",
+        risk=Risk.PROTECTION,
     ),
     webhook=Text(
-        "FailedCreate", "{error}", "repair the server of the webhook, or delete {configuration} if it is left over"
+        "FailedCreate",
+        "{error}",
+        "repair the server of the webhook, or delete {configuration} if it is left over",
+        risk=Risk.PROTECTION,
     ),
     webhook_tls=Text(
         "FailedCreate",
@@ -67,9 +70,7 @@ async def find(workload: Object, view: View) -> Findings:
         yield await _missing(missing, workload, about, view)
     elif exceeded := _QUOTA.search(error):
         root = Ref.to(core.RESOURCE_QUOTA, exceeded[1], namespace)
-        yield Finding(
-            "quota", about | {"quota": exceeded[1]}, commands=await _raise_quota(exceeded, workload, view), root=root
-        )
+        yield Finding("quota", about | {"quota": exceeded[1]}, root=root)
     elif configuration := await failing_webhook(error, view):
         case, root = await _webhook_case(configuration, error, workload, view), Ref.of(configuration)
         yield Finding(case, about | {"configuration": str(root)}, root=root, is_symptom=case == "webhook")
@@ -92,32 +93,12 @@ async def _missing(match: re.Match[str], workload: Object, about: Object, view: 
     )
     if similar := await similar_object(view, resource, root.name, namespace):
         commands = await edit_pods(view, workload, partial(put, path=key, value=name_of(similar)))
-        return Finding("misspelled", about | {"field": key, "similar": name_of(similar)}, commands=commands, root=root)
+        risk = Risk.PERMISSIONS if resource is core.SERVICE_ACCOUNT else None
+        about |= {"field": key, "similar": name_of(similar)}
+        return Finding("misspelled", about, commands=commands, root=root, risk=risk)
     if resource is core.SERVICE_ACCOUNT:
-        return Finding(
-            "account", about, commands=kubectl("create", "serviceaccount", root.name, namespace=namespace), root=root
-        )
+        return Finding("account", about, commands=create_service_account(root.name, namespace), root=root)
     return Finding("other", about, root=root)
-
-
-async def _raise_quota(match: re.Match[str], workload: Object, view: View) -> list[Command]:
-    """Adds as much as the missing pods need."""
-    with suppress(Unreadable):
-        if quota := await view.get(core.RESOURCE_QUOTA, match[1], namespace_of(workload)):
-            asked, used = (dict(each.split("=") for each in match[number].split(",")) for number in (2, 3))
-            missing = max(1, pods_wanted(workload) - sum(map(is_active, await owned_by(workload, view))))
-            hard = {
-                name: quantity.add(
-                    used.get(name, 0), quantity.from_milli(missing * quantity.milli(each), _notation(name))
-                )
-                for name, each in asked.items()
-            }
-            return patch(quota, lambda each: each["spec"]["hard"].update(hard))
-    return []
-
-
-def _notation(resource: str) -> str:
-    return "binary" if resource.endswith(("memory", "storage")) else "decimal"
 
 
 async def _webhook_case(configuration: Object, error: str, workload: Object, view: View) -> str:

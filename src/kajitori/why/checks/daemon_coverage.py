@@ -7,7 +7,8 @@ from kajitori.api.well_known import LABEL_ROLE_PREFIX
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.status import status_of
-from kajitori.why.repairs import edit_pods, template_of
+from kajitori.why.gate.risks import Risk
+from kajitori.why.repairs import template_of
 from kajitori.why.view import View
 
 
@@ -18,6 +19,7 @@ from kajitori.why.view import View
         "UntoleratedTaint",
         "it has no pod on {nodes}, because it does not tolerate: {taints}",
         "add tolerations, if it is meant to run there",
+        risk=Risk.PLACEMENT,
     ),
 )
 async def find(workload: Object, view: View) -> Findings:
@@ -34,7 +36,5 @@ async def find(workload: Object, view: View) -> Findings:
     if has_pods and taints and all(each.startswith(LABEL_ROLE_PREFIX) for each in taints):
         view.note(f"it has no pod on {listed(nodes)}, because it does not tolerate {listed(taints)}")
     elif taints:
-        added = [{name: each[name] for name in ("key", "value", "effect") if name in each} for each in taints.values()]
-        commands = await edit_pods(view, workload, lambda each: each.setdefault("tolerations", []).extend(added))
         about = {"nodes": listed(nodes), "taints": listed(taints)}
-        yield Finding("taint", about, commands=commands, state="unknown" if has_pods else "broken")
+        yield Finding("taint", about, state="unknown" if has_pods else "broken")

@@ -1,28 +1,29 @@
 """RBAC denies a request that a pod's log reports, or that `why can-i` names. The check looks for the nearest rule."""
 
-import re
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 
-from kajitori.api.kinds import core, rbac
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.logs import log_of
-from kajitori.why.facts.names import closest, pairs
+from kajitori.why.facts.names import is_typo, pairs
 from kajitori.why.facts.rbac import (
     ACCOUNT_PREFIX,
     DENIAL,
     Request,
+    exact_grant,
     is_bound,
     mismatches,
     review,
     role_of,
     visible_bindings,
 )
-from kajitori.why.repairs import Command, create, edit_pods, patch, put
+from kajitori.why.gate.risks import Risk
+from kajitori.why.repairs import create
 from kajitori.why.view import Unreadable, View
 
 _ACCOUNTS_MAX, _DENIALS_MAX = 20, 5
@@ -36,12 +37,13 @@ _FIX = "grant it with a new role and binding, or correct {binding}"
     subject=Text(
         "Forbidden",
         _MAY_NOT + ": {binding} would allow it, but names {subject}",
-        "add the right subject to the binding",
+        "grant it with a new role and binding; {binding} may grant much more",
     ),
     account=Text(
         "Forbidden",
         _MAY_NOT + ", but the ServiceAccount {account} may",
         "set serviceAccountName to {account}, if it is meant for this pod",
+        risk=Risk.PERMISSIONS,
     ),
     scope=Text("Forbidden", _MAY_NOT + ": {binding} allows it only in its own namespace", _FIX),
     rule=Text("Forbidden", _MAY_NOT + ": the nearest rule, bound by {binding}, lacks it in {fields}", _FIX),
@@ -70,9 +72,17 @@ async def _of_request(pod: Object, request: Request, view: View) -> Finding | No
         if (await review(request, view)).get("allowed"):
             return None
     if request.user.endswith(":default") and (account := await _intended_account(request, view)):
-        commands = await edit_pods(view, pod, partial(put, path="serviceAccountName", value=account))
-        return Finding("account", {"user": request.user, "request": request, "account": account}, commands=commands)
-    return await denial(request, view)
+        return Finding("account", {"user": request.user, "request": request, "account": account})
+    return replace(await denial(request, view), risk=None if _is_modest(request, pod) else Risk.PERMISSIONS)
+
+
+def _is_modest(request: Request, pod: Object) -> bool:
+    """A pod can log any denial. One that leads to credentials, other pods or other namespaces needs a person."""
+    is_local = request.namespace == namespace_of(pod)
+    if request.verb not in ("get", "list", "watch"):
+        return is_local and request.resource in ("events", "leases")
+    is_plain = request.resource != "secrets" and "/" not in request.resource
+    return is_plain and (is_local or (not request.namespace and request.resource != "configmaps"))
 
 
 async def _intended_account(request: Request, view: View) -> str:
@@ -86,48 +96,44 @@ async def _intended_account(request: Request, view: View) -> str:
 
 
 async def denial(request: Request, view: View) -> Finding:
-    about, found = {"user": request.user, "request": request}, list[tuple[int, Finding]]()
-    grant, own_name = _grant(request), request.subject["name"]
+    """Whatever the nearest rule is, the command grants only the request."""
+    found = [(5, Finding("unbound"))]
     try:
         for binding in await visible_bindings(view, request.namespace):
-            is_own, applies = is_bound(binding, request), namespace_of(binding) in ("", request.namespace)
-            subjects = binding.get("subjects") or ()
-            alike = [each for each in subjects if each["name"] == own_name or closest(own_name, [each["name"]])]
-            if not is_own and not (alike and applies):
-                continue
-            role, named_by = await role_of(binding, view), about | {"binding": Ref.of(binding)}
-            if role is None and is_own and applies:
-                found.append((2, Finding("no_role", named_by | {"role": binding["roleRef"]["name"]}, commands=grant)))
-            for rule in (role or {}).get("rules") or ():
-                wrong, shown = (
-                    list(mismatches(rule, request)),
-                    [Evidence(f"rule of {binding['roleRef']['name']}", pairs(rule))],
-                )
-                if not wrong and not is_own:
-                    subject = " ".join(filter(None, (alike[0]["kind"], alike[0].get("namespace"), alike[0]["name"])))
-                    commands = patch(binding, lambda each: each["subjects"].append(request.subject))
-                    found.append(
-                        (0, Finding("subject", named_by | {"subject": subject}, shown, commands, Ref.of(binding)))
-                    )
-                elif not wrong and not applies:
-                    found.append((1, Finding("scope", named_by, shown, grant)))
-                elif len(wrong) == 1 and is_own and applies and not name_of(binding).startswith("system:"):
-                    found.append(
-                        (
-                            3 + (wrong == ["resources"]),
-                            Finding("rule", named_by | {"fields": wrong[0]}, shown, grant, Ref.of(role or binding)),
-                        )
-                    )
+            found += [each async for each in _compare_binding(binding, request, view)]
     except Unreadable as error:
         view.note(str(error))
-    return min(found, key=lambda each: each[0])[1] if found else Finding("unbound", about, commands=grant)
+    _, nearest = min(found, key=lambda each: each[0])
+    about = {"user": request.user, "request": request, **nearest.parameters}
+    commands = [command for each in exact_grant(request) for command in create(each)]
+    return replace(nearest, parameters=about, commands=commands, denied=request)
 
 
-def _grant(request: Request) -> list[Command]:
-    """A role with exactly this request, and its binding."""
-    name = re.sub(r"[^a-z0-9]+", "-", f"{request.subject['name']}-{request.verb}-{request.resource}".lower()).strip("-")
-    kind, metadata = "Role" if request.namespace else "ClusterRole", {"name": name, "namespace": request.namespace}
-    rule = {"apiGroups": [request.group], "resources": [request.resource], "verbs": [request.verb]}
-    common = {"apiVersion": rbac.ROLE.api_version, "metadata": {key: value for key, value in metadata.items() if value}}
-    binding = {"roleRef": {"apiGroup": rbac.ROLE.group, "kind": kind, "name": name}, "subjects": [request.subject]}
-    return create({**common, "kind": kind, "rules": [rule]}) + create({**common, "kind": f"{kind}Binding", **binding})
+async def _compare_binding(binding: Object, request: Request, view: View) -> AsyncIterator[tuple[int, Finding]]:
+    """The ways in which it nearly allows the request, each with its distance."""
+    is_own = is_bound(binding, request)
+    applies = namespace_of(binding) in ("", request.namespace)
+    name = request.subject["name"]
+    # Every namespace has an account named default.
+    is_telling = name != "default" or namespace_of(binding)
+    alike = [each for each in binding.get("subjects") or () if is_telling and is_typo(each["name"], name)]
+    if not is_own and not (alike and applies):
+        return
+    role = await role_of(binding, view)
+    about: Object = {"binding": Ref.of(binding)}
+    if role is None and is_own and applies:
+        yield 2, Finding("no_role", about | {"role": binding["roleRef"]["name"]})
+    for rule in (role or {}).get("rules") or ():
+        wrong = list(mismatches(rule, request))
+        shown = [Evidence(f"rule of {binding['roleRef']['name']}", pairs(rule))]
+        if not wrong and not is_own:
+            subject = " ".join(filter(None, (alike[0]["kind"], alike[0].get("namespace"), alike[0]["name"])))
+            yield (
+                0 if alike[0]["name"] == name else 4,
+                Finding("subject", about | {"subject": subject}, shown, root=Ref.of(binding)),
+            )
+        elif not wrong and not applies:
+            yield 1, Finding("scope", about, shown)
+        elif len(wrong) == 1 and is_own and applies and not name_of(binding).startswith("system:"):
+            distance = 4 if wrong == ["resources"] else 3
+            yield distance, Finding("rule", about | {"fields": wrong[0]}, shown, root=Ref.of(role or binding))

@@ -14,6 +14,7 @@ from kajitori.why.facts.containers import Container
 from kajitori.why.facts.names import elsewhere, listed, similar_object
 from kajitori.why.facts.services import intended_port, port_numbers, port_of, ready_endpoints
 from kajitori.why.facts.status import state_since
+from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import create_headless_service
 from kajitori.why.view import View
 
@@ -26,7 +27,12 @@ _USES = "container {container} connects to {host}"
 @check(
     "network",
     core.POD,
-    elsewhere=Text("NoService", _USES + ", but that Service is in the namespace {namespace}", "use the name {meant}"),
+    elsewhere=Text(
+        "NoService",
+        _USES + ", but that Service is in the namespace {namespace}",
+        "use the name {meant}",
+        risk=Risk.NAMESPACE,
+    ),
     misspelled=Text("NoService", _USES + ", but there is no such Service; there is {meant}", "use the name {meant}"),
     malformed=Text(
         "NoService", _USES + ", but a Service is named NAME.NAMESPACE.svc.CLUSTER-DOMAIN", "use the name {meant}"

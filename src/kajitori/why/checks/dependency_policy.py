@@ -7,7 +7,6 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.api.selectors import from_label_selector
-from kajitori.api.well_known import LABEL_NAMESPACE_NAME
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.connections import connection_hops
 from kajitori.why.explanation import Evidence, Ref
@@ -15,8 +14,8 @@ from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.services import intended_port, pods_of, port_of, selector_of
 from kajitori.why.facts.status import is_healthy, status_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End
-from kajitori.why.repairs import Command, create, template_of
 from kajitori.why.view import Unreadable, View
 
 
@@ -24,17 +23,22 @@ from kajitori.why.view import Unreadable, View
     "network",
     core.POD,
     blocked=Text(
-        "Isolated", "container {container} cannot reach {host}: {verdict}", "allow this traffic with a further policy"
+        "Isolated",
+        "container {container} cannot reach {host}: {verdict}",
+        "allow this traffic with a further policy",
+        risk=Risk.PROTECTION,
     ),
     dns=Text(
         "Isolated",
         "NetworkPolicy {policy} restricts the pod's egress, and no rule allows DNS",
         "allow egress to port 53",
+        risk=Risk.PROTECTION,
     ),
     outside=Text(
         "Isolated",
         "container {container} cannot reach {host}, because NetworkPolicy {policy} allows no egress out of the cluster",
         "add an egress rule with an ipBlock for that host, and its port",
+        risk=Risk.PROTECTION,
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
@@ -53,10 +57,7 @@ async def find(pod: Object, view: View) -> Findings:
         isolating and not pod["spec"].get("hostNetwork") and not any(_may_allow_dns(e, namespace) for e in rules)
     )
     if lacks_dns and await _needs_dns_rule(addresses, view):
-        commands = await _allow(
-            view, pod, "egress", "dns", {"ports": [{"port": 53, "protocol": e} for e in ("UDP", "TCP")]}
-        )
-        yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, commands, Ref.of(isolating[0]))
+        yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, root=Ref.of(isolating[0]))
         return
     is_confined = isolating and all(
         rule.get("to") and not any("ipBlock" in e for e in rule["to"]) for rule in rules if not _is_for_dns(rule)
@@ -77,17 +78,7 @@ async def find(pod: Object, view: View) -> Findings:
             egress, *ingress = connection_hops(
                 policies, await _end(pod, view), await _end(server, view), (protocol, number)
             )
-            ports = [{"port": number, "protocol": protocol}]
             for hop in (hop for hop in (egress, *ingress) if hop.state == "broken"):
-                if hop is egress:
-                    commands = await _allow(
-                        view, pod, "egress", each.name, {"to": [await _peer(server, view)], "ports": ports}
-                    )
-                else:
-                    name = name_of((await view.owners(pod))[-1])
-                    commands = await _allow(
-                        view, server, "ingress", name, {"from": [await _peer(pod, view)], "ports": ports}
-                    )
                 about = {"container": each.container.name, "host": each.host, "verdict": hop.message}
                 direction = "egress" if hop is egress else "ingress"
                 spec = next(one["spec"] for one in policies[hop.namespace] if name_of(one) == hop.name)
@@ -95,8 +86,7 @@ async def find(pod: Object, view: View) -> Findings:
                     "blocked",
                     about,
                     [*each.evidence, Evidence(f"{direction} of {hop.name}", json.dumps(spec.get(direction, []))[:400])],
-                    commands,
-                    Ref.to(networking.NETWORK_POLICY, hop.name, hop.namespace),
+                    root=Ref.to(networking.NETWORK_POLICY, hop.name, hop.namespace),
                 )
 
 
@@ -126,24 +116,3 @@ async def _end(pod: Object, view: View) -> End:
     with suppress(Unreadable):
         labels = labels_of(await view.get(core.NAMESPACE, namespace_of(pod)) or {"metadata": {}})
     return End(pod, status_of(pod)["podIP"], labels)
-
-
-async def _labels(pod: Object, view: View) -> Object:
-    return template_of((await view.owners(pod))[-1]).get("metadata", {}).get("labels") or {}
-
-
-async def _peer(pod: Object, view: View) -> Object:
-    namespace = {"matchLabels": {LABEL_NAMESPACE_NAME: namespace_of(pod)}}
-    return {"namespaceSelector": namespace, "podSelector": {"matchLabels": await _labels(pod, view)}}
-
-
-async def _allow(view: View, pod: Object, direction: str, other: str, rule: Object) -> list[Command]:
-    """None for a pod without labels, because the policy would isolate its whole namespace."""
-    labels, name = await _labels(pod, view), f"{name_of((await view.owners(pod))[-1])}-{direction}-{other}"
-    spec = {"podSelector": {"matchLabels": labels}, "policyTypes": [direction.capitalize()], direction: [rule]}
-    kind, metadata = networking.NETWORK_POLICY, {"name": name, "namespace": namespace_of(pod)}
-    return (
-        create({"apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata, "spec": spec})
-        if labels
-        else []
-    )

@@ -6,6 +6,7 @@ from kajitori.api.gateway import kinds as gateway
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import elsewhere, listed
+from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import patch, put
 from kajitori.why.view import View
 
@@ -21,6 +22,7 @@ from kajitori.why.view import View
         "NoParent",
         "its Gateway {name} does not exist in the namespace {namespace} (namespaces that have it: {names})",
         "correct the name and the namespace in parentRefs",
+        risk=Risk.NAMESPACE,
     ),
     no_listener=Text("NoParent", "Gateway {name} has no listener {listener}", "set sectionName to one of: {names}"),
 )

@@ -157,7 +157,9 @@ async def _cause(container: Container, reason: str, error: str, view: View) -> t
     same_tag = sorted(name for name in others if others[name] == tag)
     if is_present or not others or not (same_tag or case in ("never", "not_found", "other")):
         return case, {}, []
-    commands = await container.edit(view, lambda each: each.update(image=same_tag[0])) if len(same_tag) == 1 else []
+    implied = "" if "/" in image else "docker.io/library/"
+    meant = same_tag[0].removeprefix(implied) if same_tag else ""
+    commands = await container.edit(view, lambda each: each.update(image=meant)) if len(same_tag) == 1 else []
     return "similar", {"similar": listed(same_tag or sorted(others))}, commands
 
 

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
@@ -14,7 +13,7 @@ from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import port_numbers, selects
 from kajitori.why.facts.status import state_since, status_of
 from kajitori.why.facts.variables import variables_of
-from kajitori.why.repairs import patch, put, restart
+from kajitori.why.gate.risks import Risk
 from kajitori.why.view import View
 
 _LOOPBACK = re.compile(r"(?:localhost|127\.0\.0\.1|\[?::1\]?)(?![\w.])(?:(?::| |.{1,80}?\bport\W{1,2})(\d{2,5})\b)?")
@@ -29,6 +28,7 @@ _LISTENING = re.compile(r"(?i)bind|listen")
         "WrongAddress",
         "container {container} connects to localhost:{port}, which is its own pod; Service {service} has that port",
         "use the name {service} instead of localhost",
+        risk=Risk.GUESS,
     ),
     sibling=Text(
         "WrongAddress",
@@ -64,15 +64,7 @@ async def _loopback(container: Container, failure: Failure, view: View) -> Findi
     about, services = {"container": container.name, "port": port}, await view.some(core.SERVICE, namespace_of(pod))
     meant = [e for e in services if port in port_numbers(e) and not selects(e, namespace_of(pod), labels_of(pod))]
     if meant:
-        commands = []
-        if len(meant) == len(local) == 1:
-            ((name, (text, source, key)),) = local.items()
-            value = re.sub(r"localhost|127\.0\.0\.1", name_of(meant[0]), text)
-            if source is None:
-                commands = await container.edit(view, partial(_set, name, value))
-            elif "." not in key:
-                commands = patch(source, partial(put, path=f"data.{key}", value=value)) + await restart(view, pod)
-        return Finding("loopback", about | {"service": listed(map(name_of, meant))}, [failure.evidence], commands)
+        return Finding("loopback", about | {"service": listed(map(name_of, meant))}, [failure.evidence])
     if others := [number for name, numbers in own.items() if name != container.name for number in numbers]:
         state = state_since(status_of(pod).get("startTime"), view.now_s)
         return Finding("sibling", about | {"ports": listed(others)}, [failure.evidence], state=state)
@@ -99,7 +91,3 @@ async def _fixed(container: Container, failure: Failure, view: View) -> Finding 
                 about = {"container": container.name, "address": address, "variable": name}
                 return Finding("fixed", about, [failure.evidence], state="unknown")
     return None
-
-
-def _set(name: str, value: str, container: Object) -> None:
-    {each["name"]: each for each in container["env"]}[name]["value"] = value

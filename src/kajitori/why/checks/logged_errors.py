@@ -5,6 +5,7 @@ from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.facts.addresses import addresses_of
 from kajitori.why.facts.containers import containers
+from kajitori.why.facts.credentials import mask_for
 from kajitori.why.facts.errors import KNOWN_ERRORS, failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.rbac import DENIAL
@@ -37,7 +38,9 @@ async def find(pod: Object, view: View) -> Findings:
             addresses = await addresses_of(pod, view)
             if any(one.service and one.is_failing for one in addresses):
                 # That Service is examined, and the error may be from before its repair.
-                view.note(f"the log of container {each.name} ends with: {failure.line}")
+                view.note(
+                    f"the log of container {each.name} ends with: {(await mask_for(pod, view)).hide(failure.line)}"
+                )
                 continue
         yield Finding(
             failure.known or "errors",

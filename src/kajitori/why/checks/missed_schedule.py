@@ -8,6 +8,7 @@ from kajitori.api.meta import Object
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.api.values.cron import parse_cron
 from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.explanation import State
 from kajitori.why.facts.status import GRACE_S, status_of
 from kajitori.why.view import View
 
@@ -33,10 +34,12 @@ async def find(cron: Object, view: View) -> Findings:
     due = parse_cron(spec["schedule"]).next_after(datetime.fromtimestamp(last_s, zone))
     if due is None:
         yield Finding("never", {"schedule": spec["schedule"]})
-    elif not spec.get("suspend") and view.now_s - due.timestamp() > GRACE_S:
+    elif not spec.get("suspend") and (late_s := view.now_s - due.timestamp()) >= 0:
         about = {"time": timestamp(due.timestamp())}
         if status.get("active") and spec.get("concurrencyPolicy") == "Forbid":
-            yield Finding("blocked", about | {"job": status["active"][0]["name"]}, is_symptom=True)
-        else:
+            # A Job that takes a little longer than its interval is what the policy is for.
+            state: State = "progressing" if view.is_scan and late_s <= GRACE_S else "broken"
+            yield Finding("blocked", about | {"job": status["active"][0]["name"]}, state=state, is_symptom=True)
+        elif late_s > GRACE_S:
             # Without a time zone, the schedule is in that of the controller manager.
             yield Finding("missed", about, state="broken" if spec.get("timeZone") else "unknown")

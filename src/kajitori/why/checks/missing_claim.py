@@ -17,7 +17,9 @@ from kajitori.why.view import View
     "volume",
     core.POD,
     misspelled=Text(
-        "ClaimNotFound", "PersistentVolumeClaim {name} does not exist, but {similar} does", "set claimName to {similar}"
+        "ClaimNotFound",
+        "PersistentVolumeClaim {name} does not exist, but {similar} does",
+        "create it, or use {similar} if that was meant",
     ),
     absent=Text(
         "ClaimNotFound",

@@ -10,7 +10,8 @@ from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.names import closest, elsewhere, listed, similar_object
 from kajitori.why.facts.references import Reference, references_of
-from kajitori.why.repairs import copy_to, edit_pods
+from kajitori.why.gate.risks import Risk
+from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
 
 _OTHER = {"Secret": core.CONFIG_MAP, "ConfigMap": core.SECRET}
@@ -19,9 +20,14 @@ _OTHER = {"Secret": core.CONFIG_MAP, "ConfigMap": core.SECRET}
 @check(
     "config",
     core.POD,
-    misspelled=Text("", "{kind} {name} does not exist, but {similar} does", "refer to {similar}"),
+    misspelled=Text(
+        "", "{kind} {name} does not exist, but {similar} does", "create it, or use {similar} if that was meant"
+    ),
     elsewhere=Text(
-        "", "{kind} {name} does not exist in this namespace, but in {other}", "create it in {namespace}, or copy it"
+        "",
+        "{kind} {name} does not exist in this namespace, but in {other}",
+        "create it in {namespace}, with its own values",
+        risk=Risk.NAMESPACE,
     ),
     other_kind=Text("", "{kind} {name} does not exist, but a {other} of that name does", "refer to the {other}"),
     absent=Text("", "{kind} {name} does not exist", "create it in the namespace {namespace}"),
@@ -53,9 +59,7 @@ async def find(pod: Object, view: View) -> Findings:
         elif twins := await view.some(_OTHER[wanted.kind], namespace, fields=f"metadata.name={name}"):
             yield finding("other_kind", about | {"other": twins[0]["kind"]})
         elif others := await elsewhere(view, resource, name):
-            # Only its owner can decide that a Secret may leave its namespace.
-            commands = copy_to(others[0], namespace) if len(others) == 1 and resource is core.CONFIG_MAP else []
-            yield finding("elsewhere", about | {"other": listed(map(namespace_of, others))}, commands=commands)
+            yield finding("elsewhere", about | {"other": listed(map(namespace_of, others))})
         elif similar := await similar_object(view, resource, name, namespace):
             commands = await edit_pods(view, pod, partial(_rename, wanted, name_of(similar)))
             yield finding("misspelled", about | {"similar": name_of(similar)}, commands=commands)

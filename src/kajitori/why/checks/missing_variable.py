@@ -1,6 +1,7 @@
 """A container lacks a variable that its log names, although a similar one or an object with that key exists."""
 
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 
 from kajitori.api.kinds import core
@@ -9,8 +10,9 @@ from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
-from kajitori.why.facts.names import closest
+from kajitori.why.facts.names import closest, is_typo
 from kajitori.why.facts.variables import variables_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.view import Unreadable, View
 
 _LACKS = "container {container} lacks the variable {variable}"
@@ -41,7 +43,7 @@ async def find(pod: Object, view: View) -> Findings:
         failure = await failure_of(each, view)
         if failure and failure.variable and (found := await _cause(each, failure.variable, view)):
             about = {"container": each.name, "variable": failure.variable, **found.parameters}
-            yield Finding(found.case, about, [failure.evidence], found.commands)
+            yield replace(found, parameters=about, evidence=[failure.evidence])
 
 
 async def _cause(container: Container, wanted: str, view: View) -> Finding | None:
@@ -85,10 +87,10 @@ async def _taken_from(
         "valueFrom": {f"{'secret' if is_secret else 'configMap'}KeyRef": {"name": name_of(source), "key": key}},
     }
     # A log is untrusted: it must not make the user hand over a Secret that the container does not have.
-    is_safe = similar or not is_secret
-    commands = await container.edit(view, lambda each: each.setdefault("env", []).append(entry)) if is_safe else []
+    risk = Risk.GUESS if (not is_typo(key, wanted) if similar else is_secret) else None
+    commands = await container.edit(view, lambda each: each.setdefault("env", []).append(entry))
     about = {"source": Ref.of(source), "key": key, "similar": similar}
-    return Finding("key" if similar else "unused", about, commands=commands)
+    return Finding("key" if similar else "unused", about, commands=commands, risk=risk)
 
 
 def _rename(old: str, new: str, container: Object) -> None:

@@ -6,8 +6,8 @@ from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.status import is_healthy
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
-from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
 
 
@@ -22,7 +22,12 @@ from kajitori.why.view import View
         "node {node} is not ready: {error}",
         "start the machine and its kubelet; if it is gone for good, delete the Node",
     ),
-    absent=Text("NodeNotFound", "node {node} does not exist", "remove nodeName from the pod, or add the node"),
+    absent=Text(
+        "NodeNotFound",
+        "node {node} does not exist",
+        "remove nodeName from the pod, or add the node",
+        risk=Risk.PLACEMENT,
+    ),
 )
 async def find(obj: Object, view: View) -> Findings:
     is_pod = is_a(obj, core.POD)
@@ -30,7 +35,7 @@ async def find(obj: Object, view: View) -> Findings:
     if not name or (is_pod and (is_terminal(obj) or (is_healthy(obj) and not is_deleting(obj)))):
         return
     if (node := await view.get(core.NODE, name)) is None:
-        yield Finding("absent", {"node": name}, commands=await edit_pods(view, obj, lambda spec: spec.pop("nodeName")))
+        yield Finding("absent", {"node": name})
     elif not condition_is(node, "Ready"):
         error = (condition_of(node, "Ready") or {}).get("message") or "it has reported no status"
         yield Finding("not_ready", {"node": name, "error": error}, root=Ref.of(node))

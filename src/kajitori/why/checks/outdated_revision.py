@@ -17,7 +17,7 @@ from kajitori.why.view import View
     outdated=Text(
         "OutdatedRevision",
         "the pod has an old revision of the template of StatefulSet {owner}, and is not ready",
-        "delete it, so that it is recreated from the current template: `kubectl delete pod -n {namespace} {pod}`",
+        "delete it, so that it is recreated from the current template",
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
@@ -27,4 +27,4 @@ async def find(pod: Object, view: View) -> Findings:
     is_outdated = revision and labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) != revision and ordinal.isdecimal()
     if is_outdated and int(ordinal) - (owner["spec"].get("ordinals") or {}).get("start", 0) >= partition_of(owner):
         about = {"owner": name_of(owner), "namespace": namespace_of(pod), "pod": name_of(pod)}
-        yield Finding("outdated", about, commands=delete(pod, "--wait=false"))
+        yield Finding("outdated", about, commands=delete(pod))

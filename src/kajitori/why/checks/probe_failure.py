@@ -1,18 +1,21 @@
 """A probe restarts a container or keeps it from being ready. The check compares the probe with the listening ports."""
 
 import re
+from dataclasses import dataclass, replace
 from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.facts.containers import containers, port_number
+from kajitori.why.explanation import State
+from kajitori.why.facts.containers import Container, containers, port_number
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.sockets import sockets_of
 from kajitori.why.facts.status import GRACE_S, quoted, state_since
-from kajitori.why.repairs import put
+from kajitori.why.gate.risks import Risk
+from kajitori.why.repairs import Command, put
 from kajitori.why.view import View
 
 _FAILS = "container {container}: its {probe} probe {effect}"
@@ -74,75 +77,106 @@ async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
         if not (failing := await each.failing_probe(view)):
             continue
-        (key, event), is_killed = failing, bool(await each.killing_probe(view))
-        probe, error = each.spec[key], event.get("message") or "it has not succeeded yet"
-        target = probe.get("httpGet") or probe.get("tcpSocket") or probe.get("grpc") or {}
+        failure = await failure_of(each, view)
+        is_waiting = bool(failure and failure.known == "connection")
+        probe = _Probe(each, *failing, is_killing=bool(await each.killing_probe(view)), is_waiting=is_waiting)
+        found = await _check_form(probe, view) or await _check_port(probe, view) or await _read_error(probe, view)
         about = {
             "container": each.name,
-            "probe": key.removesuffix("Probe"),
-            "effect": "restarts it" if is_killed else "fails",
-            "error": error,
+            "probe": probe.field.removesuffix("Probe"),
+            "effect": "restarts it" if probe.is_killing else "fails",
+            "error": probe.error,
+            "port": probe.target.get("port", ""),
+            "path": probe.target.get("path", "/"),
+            "timeout": probe.spec.get("timeoutSeconds", 1),
         }
-        about |= {
-            "port": target.get("port", ""),
-            "path": target.get("path", "/"),
-            "timeout": probe.get("timeoutSeconds", 1),
-        }
-        evidence, commands = [quoted(event), (await log_of(each, view)).evidence()], []
-        case = next((case for case, words in _ERRORS.items() if re.search(words, error)), "other")
-        port = port_number(each.spec, target.get("port", 0))
-        words, failure = (probe.get("exec") or {}).get("command") or [], await failure_of(each, view)
-        is_waiting = bool(failure and failure.known == "connection")  # it listens only after its server responds
-        if target.get("host") in ("localhost", "127.0.0.1") and not pod["spec"].get("hostNetwork"):
-            case, about["host"] = "host", target["host"]
-            commands = await each.edit(view, _remove_hosts)
-        elif len(words) == 1 and " " in words[0].strip():
-            case = "one_word"
-            commands = await each.edit(view, partial(put, path=f"{key}.exec.command", value=["sh", "-c", *words]))
-        elif target and (port is None or "refused" in error or not event):
-            sockets, declared = (
-                await sockets_of(pod, view),
-                {one["containerPort"] for one in each.spec.get("ports") or ()},
-            )
-            ports = sockets.reachable if sockets else declared
-            # A container that has not started to listen may share its pod with one that has.
-            meant = ports & declared or (ports if len(pod["spec"]["containers"]) == 1 else set())
-            evidence += [sockets.evidence] if sockets else []
-            if sockets and port in sockets.local:
-                case = "loopback"
-            elif (event or sockets) and meant and port not in ports:
-                case, about["actual"] = "port", listed(sorted(meant))
-                commands = (
-                    await each.edit(view, partial(_set_port, target["port"], min(meant))) if len(meant) == 1 else []
-                )
-            elif is_killed and not is_waiting and (sockets or port in declared):
-                case = "slow_start"
-                startup = {
-                    **probe,
-                    "periodSeconds": 2,
-                    "failureThreshold": max(150, 2 * probe.get("failureThreshold", 3)),
-                }
-                commands = await each.edit(view, partial(put, path="startupProbe", value=startup))
-        elif case == "timeout":
-            commands = await each.edit(
-                view, partial(put, path=f"{key}.timeoutSeconds", value=5 * probe.get("timeoutSeconds", 1))
-            )
-        elif case == "scheme":
-            commands = await each.edit(
-                view,
-                partial(
-                    put, path=f"{key}.httpGet.scheme", value="HTTP" if target.get("scheme") == "HTTPS" else "HTTPS"
-                ),
-            )
-        grace_s = probe.get("initialDelaySeconds", 0) + max(
-            GRACE_S, probe.get("failureThreshold", 3) * probe.get("periodSeconds", 10)
-        )
-        is_open = case in ("other", "timeout", "unhealthy") and not is_killed
-        # A file that the application creates when it is ready is no fault at first.
-        is_open |= case == "command" and not is_killed and "executable" not in error
-        state = state_since(each.started_at, view.now_s, grace_s) if is_open else "broken"
-        is_symptom = case in ("other", "unhealthy") and (is_waiting or not is_killed)
-        yield Finding(case, about, evidence, commands, state=state, is_symptom=is_symptom)
+        evidence = [quoted(probe.event), (await log_of(each, view)).evidence(), *found.evidence]
+        yield replace(found, parameters={**about, **found.parameters}, evidence=evidence)
+
+
+@dataclass(frozen=True, slots=True)
+class _Probe:
+    """A failing probe. With `is_waiting`, the container cannot reach a server, and may listen only after that."""
+
+    container: Container
+    field: str
+    event: Object
+    is_killing: bool
+    is_waiting: bool
+
+    @property
+    def spec(self) -> Object:
+        return dict(self.container.spec[self.field])
+
+    @property
+    def target(self) -> Object:
+        return self.spec.get("httpGet") or self.spec.get("tcpSocket") or self.spec.get("grpc") or {}
+
+    @property
+    def error(self) -> str:
+        return self.event.get("message") or "it has not succeeded yet"
+
+    def state_at(self, now_s: float) -> State:
+        """For an error that may end when the application has started."""
+        failing_s = self.spec.get("failureThreshold", 3) * self.spec.get("periodSeconds", 10)
+        grace_s = self.spec.get("initialDelaySeconds", 0) + max(GRACE_S, failing_s)
+        return "broken" if self.is_killing else state_since(self.container.started_at, now_s, grace_s)
+
+    async def set_field(self, path: str, value: object, view: View) -> list[Command]:
+        return await self.container.edit(view, partial(put, path=f"{self.field}.{path}", value=value))
+
+
+async def _check_form(probe: _Probe, view: View) -> Finding | None:
+    host = probe.target.get("host")
+    if host in ("localhost", "127.0.0.1") and not probe.container.pod["spec"].get("hostNetwork"):
+        return Finding("host", {"host": host}, commands=await probe.container.edit(view, _remove_hosts))
+    words = (probe.spec.get("exec") or {}).get("command") or []
+    if len(words) == 1 and " " in words[0].strip():
+        return Finding("one_word", commands=await probe.set_field("exec.command", ["sh", "-c", *words], view))
+    return None
+
+
+async def _check_port(probe: _Probe, view: View) -> Finding | None:
+    container = probe.container
+    port = port_number(container.spec, probe.target.get("port", 0))
+    if not probe.target or (port and any(re.search(words, probe.error) for words in _ERRORS.values())):
+        return None
+    sockets = await sockets_of(container.pod, view)
+    evidence = [sockets.evidence] if sockets else []
+    if sockets and port in sockets.local:
+        return Finding("loopback", evidence=evidence)
+    declared = {each["containerPort"] for each in container.spec.get("ports") or ()}
+    ports = sockets.reachable if sockets else declared
+    # A container that has not started to listen may share its pod with one that has.
+    meant = ports & declared or (ports if len(container.pod["spec"]["containers"]) == 1 else set())
+    if meant and port not in ports:
+        commands = await container.edit(view, partial(_set_port, probe.target["port"], min(meant)))
+        # A port for probes need not be declared, and one of several may open later than the others.
+        is_sure = len(meant) == 1 and (port is None or (sockets and not {port, *meant} <= declared))
+        state = "broken" if is_sure or "refused" in probe.error else probe.state_at(view.now_s)
+        about = {"actual": listed(sorted(meant))}
+        return Finding("port", about, evidence, commands, state=state, risk=None if is_sure else Risk.UNCONFIRMED)
+    if probe.is_killing and "refused" in probe.error and not probe.is_waiting and (sockets or port in declared):
+        failures = max(150, 2 * probe.spec.get("failureThreshold", 3))
+        startup = probe.spec | {"periodSeconds": 2, "failureThreshold": failures}
+        commands = await container.edit(view, partial(put, path="startupProbe", value=startup))
+        return Finding("slow_start", evidence=evidence, commands=commands)
+    return replace(await _read_error(probe, view), evidence=evidence)
+
+
+async def _read_error(probe: _Probe, view: View) -> Finding:
+    case = next((case for case, words in _ERRORS.items() if re.search(words, probe.error)), "other")
+    commands = []
+    if case == "timeout":
+        commands = await probe.set_field("timeoutSeconds", 5 * probe.spec.get("timeoutSeconds", 1), view)
+    elif case == "scheme":
+        scheme = "HTTP" if probe.target.get("scheme") == "HTTPS" else "HTTPS"
+        commands = await probe.set_field("httpGet.scheme", scheme, view)
+    # A file that the application creates when it is ready is no fault at first.
+    is_open = case in ("other", "timeout", "unhealthy") or (case == "command" and "executable" not in probe.error)
+    is_symptom = case in ("other", "unhealthy") and (probe.is_waiting or not probe.is_killing)
+    state = probe.state_at(view.now_s) if is_open else "broken"
+    return Finding(case, commands=commands, state=state, is_symptom=is_symptom)
 
 
 def _remove_hosts(container: Object) -> None:

@@ -1,15 +1,13 @@
 """A binding refers to a role or a ServiceAccount that does not exist, so it grants nothing."""
 
-from functools import partial
-
 from kajitori.api.kinds import core, rbac
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, listed
 from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, is_bound, role_of, visible_bindings
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
-from kajitori.why.repairs import patch
 from kajitori.why.view import View
 
 
@@ -27,16 +25,19 @@ from kajitori.why.view import View
         "NoRole",
         "{binding} refers to the Role {role}, but that is a ClusterRole",
         "recreate the binding with the kind ClusterRole in roleRef",
+        risk=Risk.PERMISSIONS,
     ),
     elsewhere=Text(
         "NoSubject",
         "{binding} names the ServiceAccount {name} in the namespace {named}, but it is in {actual}",
         "correct the subject's namespace",
+        risk=Risk.PERMISSIONS,
     ),
     user=Text(
         "NoSubject",
         "{binding} names a User {name}, not the ServiceAccount of that name",
         "change the subject's kind to ServiceAccount",
+        risk=Risk.PERMISSIONS,
     ),
     absent=Text(
         "NoSubject",
@@ -61,32 +62,20 @@ async def find(obj: Object, view: View) -> Findings:
             kind, role = binding["roleRef"]["kind"], binding["roleRef"]["name"]
             is_other = kind == "Role" and role in map(name_of, await view.some(rbac.CLUSTER_ROLE))
             yield Finding("other_kind" if is_other else "no_role", about | {"kind": kind, "role": role}, root=root)
-        for index, subject in enumerate(binding.get("subjects") or ()):
+        for subject in binding.get("subjects") or ():
             name, named = subject["name"], subject.get("namespace") or namespace_of(binding)
             about |= {"name": name, "named": named}
             if (is_account and name != name_of(obj)) or subject["kind"] == "Group" or not named:
                 continue
             exists = await view.get(core.SERVICE_ACCOUNT, name, named) is not None
             if subject["kind"] == "User" and exists and is_account:
-                yield Finding("user", about, commands=patch(binding, partial(_set, index, named)), root=root)
+                yield Finding("user", about, root=root)
             elif subject["kind"] == "ServiceAccount" and not exists:
                 others = [namespace_of(each) for each in await elsewhere(view, core.SERVICE_ACCOUNT, name)]
                 others = [namespace_of(binding)] if namespace_of(binding) in others else others
                 if len(others) == 1 and not any(
                     e["name"] == name and e.get("namespace") == others[0] for e in binding["subjects"]
                 ):
-                    # Anybody could have created an account of that name in a third namespace.
-                    commands = (
-                        patch(binding, partial(_set, index, others[0])) if others[0] == namespace_of(binding) else []
-                    )
-                    yield Finding("elsewhere", about | {"actual": others[0]}, commands=commands, root=root)
+                    yield Finding("elsewhere", about | {"actual": others[0]}, root=root)
                 elif not view.is_scan:
                     yield Finding("absent", about, root=root)
-
-
-def _set(index: int, namespace: str, binding: Object) -> None:
-    binding["subjects"][index] = {
-        "kind": "ServiceAccount",
-        "name": binding["subjects"][index]["name"],
-        "namespace": namespace,
-    }

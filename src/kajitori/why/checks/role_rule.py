@@ -1,13 +1,11 @@
 """A rule of a role matches no request, because its resource has another API group or another spelling."""
 
-from functools import partial
-
 from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, name_of
 from kajitori.client.kinds import named
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import listed
-from kajitori.why.repairs import patch
+from kajitori.why.gate.risks import Risk
 from kajitori.why.view import View
 
 
@@ -20,6 +18,7 @@ from kajitori.why.view import View
         "NoSuchResource",
         "a rule of {role} names {resource} in the API groups {groups}, but that is {plural} in the group {group}",
         "correct the rule",
+        risk=Risk.PERMISSIONS,
     ),
 )
 async def find(role: Object, view: View) -> Findings:
@@ -35,11 +34,6 @@ async def find(role: Object, view: View) -> Findings:
             # A group that is not served may be that of a CRD which is not installed yet.
             meant = named(word, own) or (named(word, kinds) if own or groups == ["extensions"] else None)
             if meant and (meant.group, meant.plural) not in granted:
-                added = {**rule, "apiGroups": [meant.group], "resources": [meant.plural]}
                 about = {"role": name_of(role), "resource": word, "groups": listed(map(repr, groups))}
                 about |= {"plural": meant.plural, "group": repr(meant.group)}
-                yield Finding("unserved", about, commands=patch(role, partial(_add, added)))
-
-
-def _add(rule: Object, role: Object) -> None:
-    role["rules"].append(rule)
+                yield Finding("unserved", about)

@@ -10,9 +10,10 @@ from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref, State
 from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.services import pods_of
+from kajitori.why.facts.services import AUXILIARY_PORT, pods_of
 from kajitori.why.facts.sockets import sockets_of
 from kajitori.why.facts.status import is_healthy, state_since, status_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import patch
 from kajitori.why.view import View
 
@@ -100,7 +101,15 @@ async def find(service: Object, view: View) -> Findings:
                 state: State = "unknown" if case == "undeclared" else "broken"
                 if case == "closed" and not actual:  # without a readiness probe, a pod is ready before it listens
                     state = state_since(status_of(pod).get("startTime"), view.now_s)
-                yield Finding(case, about, evidence, commands, state=state)
+                # A declared port may only be down, and the remaining one may serve something else.
+                is_guess = commands and (
+                    len(ports) > 1 or _is_auxiliary(min(free), declared) or (number in own and len(own) > 1)
+                )
+                yield Finding(case, about, evidence, commands, state=state, risk=Risk.GUESS if is_guess else None)
+
+
+def _is_auxiliary(number: int, declared: Iterable[Object]) -> bool:
+    return any(each["containerPort"] == number and AUXILIARY_PORT.search(each.get("name", "")) for each in declared)
 
 
 def _has_tcp_port(ports: Iterable[Object], target: int | str) -> bool:

@@ -1,32 +1,36 @@
 """A Service has no pods. The check compares its selector with the labels of the namespace's workloads and pods."""
 
 from contextlib import suppress
+from dataclasses import replace
 
 from kajitori.api.kinds import apps, batch, core
 from kajitori.api.meta import Object, controller_of, key_of, labels_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Ref
-from kajitori.why.facts.names import listed, pairs
+from kajitori.why.explanation import Ref, State
+from kajitori.why.facts.names import is_respelled_label, listed, pairs
 from kajitori.why.facts.services import likeness, pods_of, ready_endpoints, selector_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
-from kajitori.why.repairs import address, kubectl, patch, put, template_of
+from kajitori.why.repairs import patch, put, template_of
 from kajitori.why.view import Unreadable, View
 
 _BUILT_IN = (("kube-system", "kube-dns"), ("default", "kubernetes"))
 """Kajitori's nodes respond for kube-dns themselves, and an API server on loopback publishes no endpoint."""
+_SERVERS = (apps.DEPLOYMENT, apps.STATEFUL_SET, apps.DAEMON_SET, batch.JOB)
 _NONE = "no pod has the labels {selector}"
 
 
 @check(
     "network",
     core.SERVICE,
-    scaled_to_zero=Text("NoPods", _NONE + ", because {workload} is scaled to zero", "scale it up"),
+    scaled_to_zero=Text("NoPods", _NONE + ", because {workload} is scaled to zero", "scale it up", risk=Risk.INTENDED),
     not_created=Text("NoPods", _NONE + ", because {workload} has created none", "see `kajitori why` for that workload"),
     similar=Text("NoPods", _NONE + "; those of {workload} have {labels}", "set the Service's selector to {meant}"),
     partial=Text(
         "NoPods",
-        _NONE + "; those of {workload} lack {unmet}",
-        "remove that from the Service's selector or add it to the pods, if the Service is meant for them",
+        _NONE + "; those of {workload} lack {unmet}, and have {labels}",
+        "check what should set that label, or correct the selector",
+        risk=Risk.SELECTOR,
     ),
     elsewhere=Text(
         "NoPods", _NONE + " in this namespace, but in {namespace}", "create the Service in the namespace of its pods"
@@ -34,51 +38,62 @@ _NONE = "no pod has the labels {selector}"
     no_pods=Text("NoPods", _NONE, "correct the Service's selector, or deploy its pods"),
     no_selector=Text("NoEndpoints", "it has no selector and no ready endpoint", "add a selector or an EndpointSlice"),
 )
-async def find(service: Object, view: View) -> Findings:  # noqa: C901
-    selector, namespace = selector_of(service), namespace_of(service)
-    if not selector:
+async def find(service: Object, view: View) -> Findings:
+    if not (selector := selector_of(service)):
         needs_none = service["spec"].get("type") == "ExternalName" or key_of(service) in _BUILT_IN
         if not needs_none and not await ready_endpoints(service, view):
             yield Finding("no_selector")
         return
     if await pods_of(service, view):
         return
-    about, candidates, partial = {"selector": pairs(selector)}, [], list[dict[str, str]]()
-    for resource in (apps.DEPLOYMENT, apps.STATEFUL_SET, apps.DAEMON_SET, batch.JOB, core.POD):
-        for each in (e for e in await view.some(resource, namespace) if not is_a(e, core.POD) or not controller_of(e)):
-            labels, own = labels_of(template_of(each)), about | {"workload": str(Ref.of(each))}
-            if not is_a(each, core.POD) and selector.items() <= labels.items():
-                if each["spec"].get("replicas") == 0:
-                    yield Finding(
-                        "scaled_to_zero",
-                        own,
-                        commands=kubectl("scale", *address(each), "--replicas=1"),
-                        root=Ref.of(each),
-                    )
-                elif not is_a(each, batch.JOB):
-                    yield Finding(
-                        "not_created",
-                        own,
-                        root=Ref.of(each),
-                        is_symptom=True,
-                        state="progressing" if view.is_scan else "broken",
-                    )
-                return
-            if labels and (score := likeness(service, each)):
-                candidates.append((score, each))
-            if unmet := {key: value for key, value in selector.items() if labels.get(key) != value}:
-                partial += [own | {"unmet": pairs(unmet)}] if len(unmet) < len(selector) else []
-    most = max((score for score, _ in candidates), default=0)
-    best = [each for score, each in candidates if score == most]
-    if len(best) == 1:
-        labels = labels_of(template_of(best[0]))
-        meant = (best[0]["spec"].get("selector") or {}).get("matchLabels") or dict(labels)
-        about |= {"workload": str(Ref.of(best[0])), "labels": pairs(dict(labels)), "meant": pairs(meant)}
-        yield Finding("similar", about, commands=patch(service, lambda each: put(each, "spec.selector", meant)))
-        return
+    workloads = [each for kind in _SERVERS for each in await view.some(kind, namespace_of(service))]
+    if own := [each for each in workloads if selector.items() <= labels_of(template_of(each)).items()]:
+        found = _explain_absence(max(own, key=lambda each: each["spec"].get("replicas", 1)), view)
+    else:
+        bare = [each for each in await view.some(core.POD, namespace_of(service)) if not controller_of(each)]
+        found = await _explain_mismatch(service, [*workloads, *bare], view)
+    if found:
+        yield replace(found, parameters={"selector": pairs(selector), **found.parameters})
+
+
+def _explain_absence(workload: Object, view: View) -> Finding | None:
+    root = Ref.of(workload)
+    if workload["spec"].get("replicas") == 0:
+        return Finding("scaled_to_zero", {"workload": root}, root=root)
+    if is_a(workload, batch.JOB):
+        return None
+    state: State = "progressing" if view.is_scan else "broken"
+    return Finding("not_created", {"workload": root}, root=root, is_symptom=True, state=state)
+
+
+async def _explain_mismatch(service: Object, workloads: list[Object], view: View) -> Finding:
+    selector = selector_of(service)
+    scored = [(likeness(service, each), each) for each in workloads if labels_of(template_of(each))]
+    most = max((score for score, _ in scored), default=0)
+    if len(best := [each for score, each in scored if score == most > 0]) == 1:
+        return _compare_labels(service, best[0])
     with suppress(Unreadable):
         others = await view.labeled(core.POD, "", selector)
-        if namespaces := sorted({namespace_of(each) for each in others} - {namespace}):
-            yield Finding("elsewhere", about | {"namespace": listed(namespaces)})
-            return
-    yield Finding("partial", partial[0]) if len(partial) == 1 else Finding("no_pods", about)
+        if namespaces := sorted({namespace_of(each) for each in others} - {namespace_of(service)}):
+            return Finding("elsewhere", {"namespace": listed(namespaces)})
+    sharing = [each for each in workloads if 0 < len(_find_unmet(service, each)) < len(selector)]
+    return _compare_labels(service, sharing[0]) if len(sharing) == 1 else Finding("no_pods")
+
+
+def _find_unmet(service: Object, workload: Object) -> dict[str, str]:
+    labels = labels_of(template_of(workload))
+    return {key: value for key, value in selector_of(service).items() if labels.get(key) != value}
+
+
+def _compare_labels(service: Object, workload: Object) -> Finding:
+    """A label is only respelled. One that the pods lack, such as role=primary in a failover, may be right."""
+    labels = dict(labels_of(template_of(workload)))
+    unmet = _find_unmet(service, workload)
+    meant = {key: value for key, value in selector_of(service).items() if key not in unmet}
+    for wrong in unmet.items():
+        meant.update([each for each in labels.items() if is_respelled_label(wrong, each)][:1])
+    about = {"workload": Ref.of(workload), "labels": pairs(labels)}
+    if len(meant) < len(selector_of(service)):
+        return Finding("partial", about | {"unmet": pairs(unmet)})
+    commands = patch(service, lambda each: put(each, "spec.selector", meant))
+    return Finding("similar", about | {"meant": pairs(meant)}, commands=commands)

@@ -10,8 +10,8 @@ from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import pods_of, ready_endpoints
 from kajitori.why.facts.status import is_healthy, state_since, status_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End, policy_hop
-from kajitori.why.repairs import patch, put
 from kajitori.why.view import View
 
 
@@ -22,11 +22,13 @@ from kajitori.why.view import View
         "Isolated",
         "NetworkPolicy {policy} isolates its pods, and no rule allows port {port} from any client",
         "add an ingress rule for the Service's clients and its targetPort",
+        risk=Risk.PROTECTION,
     ),
     local=Text(
         "LocalTrafficPolicy",
         "internalTrafficPolicy is Local, so clients on {nodes} reach no pod",
         "set it to Cluster, or run a pod on every node",
+        risk=Risk.INTENDED,
     ),
     unlisted=Text(
         "NoEndpoints",
@@ -50,11 +52,7 @@ async def find(service: Object, view: View) -> Findings:
     if is_local and (
         nodes := sorted({name_of(each) for each in await view.all(core.NODE)} - set(map(node_name, pods)))
     ):
-        yield Finding(
-            "local",
-            {"nodes": listed(nodes)},
-            commands=patch(service, lambda each: put(each, "spec.internalTrafficPolicy", "Cluster")),
-        )
+        yield Finding("local", {"nodes": listed(nodes)})
     policies = await view.all(networking.NETWORK_POLICY, namespace_of(service))
     # The client is unknown, so only the ports of the rules count here.
     for_anyone = [

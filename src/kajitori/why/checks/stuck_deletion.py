@@ -9,8 +9,8 @@ from kajitori.why.facts.claims import users_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.operators import operators_of
 from kajitori.why.facts.status import GRACE_S, state_since, status_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a, is_custom
-from kajitori.why.repairs import patch, put
 from kajitori.why.view import View
 
 _OWN = {
@@ -29,7 +29,8 @@ _CONTENT_MAX = 5
     finalizer=Text(
         "Finalizers",
         "the deletion of {object} waits for: {finalizers}",
-        "start the controller that owns these finalizers; if it is gone for good, remove them, which skips its cleanup",
+        "start the controller that owns these finalizers; if it is gone for good, remove them",
+        risk=Risk.CLEANUP,
     ),
     operator=Text(
         "Finalizers",
@@ -40,8 +41,9 @@ _CONTENT_MAX = 5
         "InUse",
         "the deletion of {object} waits for the pods that use it: {pods}",
         "delete these pods, or scale their workload down",
+        risk=Risk.DATA,
     ),
-    volume_in_use=Text("InUse", "its deletion waits for its claim {claim}", "delete that claim"),
+    volume_in_use=Text("InUse", "its deletion waits for its claim {claim}", "delete that claim", risk=Risk.DATA),
     discovery=Text(
         "DiscoveryFailed", "its content cannot be listed: {error}", "repair or delete the APIService of that group"
     ),
@@ -91,8 +93,6 @@ async def _holds(obj: Object, view: View) -> Findings:
         yield Finding("volume_in_use", {"claim": "{namespace}/{name}".format_map(obj["spec"]["claimRef"])})
     if foreign := [each for each in finalizers if each not in _OWN]:
         state = state_since(obj["metadata"]["deletionTimestamp"], view.now_s, GRACE_S / 2)
-        remaining = [each for each in finalizers if each in _OWN]
-        commands = patch(obj, lambda each: put(each, "metadata.finalizers", remaining)) if state == "broken" else []
         about, operators = (
             {"object": ref, "finalizers": listed(foreign)},
             await operators_of(obj, view) if is_custom(ref.group) else [],
@@ -101,7 +101,7 @@ async def _holds(obj: Object, view: View) -> Findings:
             about["operator"] = listed(map(Ref.of, operators))
             yield Finding("operator", about, root=ref, state=state, is_symptom=True)
         else:
-            yield Finding("finalizer", about, commands=commands, root=ref, state=state)
+            yield Finding("finalizer", about, root=ref, state=state)
 
 
 async def _content(obj: Object, view: View) -> list[Object]:

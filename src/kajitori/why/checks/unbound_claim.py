@@ -12,7 +12,8 @@ from kajitori.why.explanation import Ref
 from kajitori.why.facts.claims import KINDS, claims_of, default_class, pending_claims, volumes_for
 from kajitori.why.facts.names import closest, listed
 from kajitori.why.facts.status import quoted, state_since, status_of
-from kajitori.why.repairs import patch, put, recreate
+from kajitori.why.gate.risks import Risk
+from kajitori.why.repairs import put, recreate
 from kajitori.why.view import View
 
 _UNBOUND = "PersistentVolumeClaim {claim} is not bound: "
@@ -30,6 +31,7 @@ _UNBOUND = "PersistentVolumeClaim {claim} is not bound: "
         "ClaimPending",
         _UNBOUND + "PersistentVolume {volume} is still reserved for a deleted claim",
         "remove the volume's claimRef, if this claim may have its data",
+        risk=Risk.DATA,
     ),
     mismatch=Text(
         "ClaimPending",
@@ -137,8 +139,4 @@ def _difference(claim: Object, volume: Object) -> Finding | None:
     ):
         if not fits:
             return Finding("mismatch", about | {"field": key, "offered": offered, "wanted": wanted})
-    return (
-        Finding("released", about, commands=patch(volume, lambda each: each["spec"].pop("claimRef")))
-        if is_released
-        else None
-    )
+    return Finding("released", about) if is_released else None

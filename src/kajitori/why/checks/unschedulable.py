@@ -4,12 +4,19 @@ from kajitori.api.kinds import core
 from kajitori.api.kinds.pod_groups import pod_group_of
 from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.explanation import State
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.placement import outranking, placement
 from kajitori.why.facts.scheduling import ask_scheduler, decision_of, is_unscheduled, rejection_of
-from kajitori.why.facts.status import state_since, status_of
+from kajitori.why.facts.status import age_s, quoted, state_since, status_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
+
+_SCALE_UP_S = 900
+"""The time that Cluster Autoscaler and Karpenter give a new node."""
+_SCALING = ("TriggeredScaleUp", "Nominated")
+_NOT_SCALING = ("NotTriggerScaleUp", "FailedScaleUp")
 
 
 @check(
@@ -27,6 +34,8 @@ from kajitori.why.view import View
         "{error} Pods of higher priority take the capacity: {pods}",
         "add a node, scale those pods down, or raise this pod's priority; or, {change}",
     ),
+    scaling_up=Text("TriggeredScaleUp", "{error} A node autoscaler is adding a node", "wait, or check the autoscaler"),
+    not_scaling=Text("NotTriggerScaleUp", "{error} The node autoscaler adds no node", "correct what its event reports"),
     preempting=Text("Preempting", "the pod is waiting for preempted pods to leave {node}"),
     waiting=Text("Waiting", "{error}"),
     queued=Text("Queued", "the pod is waiting for its turn in the scheduling queue"),
@@ -51,13 +60,9 @@ async def find(pod: Object, view: View) -> Findings:
         plugin = f" ({waiting['plugin']})" if waiting["plugin"] else ""
         yield Finding("waiting", {"error": waiting["message"] + plugin}, state=state)
     elif error := (decision or {}).get("message") or rejection_of(pod):
-        change, commands = await placement(pod, decision, view)
-        if higher := await outranking(pod, decision, view):
-            yield Finding("outranked", {"error": error, "pods": listed(higher), "change": change})
-            return
         is_open = "unbound immediate" in error or bool(response and not decision)
-        yield Finding(
-            "no_fit", {"error": error, "change": change}, commands=commands, state=state if is_open else "broken"
+        yield await _ask_autoscaler(pod, error, view) or await _find_change(
+            pod, error, state if is_open else "broken", view
         )
     elif response:
         yield Finding("queued", state="progressing")
@@ -70,3 +75,27 @@ async def find(pod: Object, view: View) -> Findings:
             commands=commands,
             state=state if name == "default-scheduler" else "broken",
         )
+
+
+async def _ask_autoscaler(pod: Object, error: str, view: View) -> Finding | None:
+    """What a node autoscaler has last reported on the pod."""
+    for event in await view.events(pod):
+        source = event.get("reportingComponent") or (event.get("source") or {}).get("component") or ""
+        if event.get("reason") in _SCALING:
+            state: State = "progressing" if age_s(pod, view.now_s) < _SCALE_UP_S else "unknown"
+            return Finding("scaling_up", {"error": error}, [quoted(event)], state=state)
+        if event.get("reason") in _NOT_SCALING or (
+            source in ("karpenter", "eks-auto-mode/compute") and event.get("type") == "Warning"
+        ):
+            return Finding("not_scaling", {"error": error}, [quoted(event)])
+    return None
+
+
+async def _find_change(pod: Object, error: str, state: State, view: View) -> Finding:
+    decision = await decision_of(pod, view)
+    change, commands = await placement(pod, decision, view)
+    about = {"error": error, "change": change}
+    if higher := await outranking(pod, decision, view):
+        return Finding("outranked", about | {"pods": listed(higher)}, risk=Risk.PLACEMENT)
+    risk = Risk.PLACEMENT if change and not commands else None
+    return Finding("no_fit", about, commands=commands, state=state, risk=risk)

@@ -7,8 +7,8 @@ from kajitori.api.values import quantity
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.status import status_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
-from kajitori.why.repairs import patch
 from kajitori.why.view import View, selected
 
 
@@ -19,7 +19,13 @@ from kajitori.why.view import View, selected
     core.PERSISTENT_VOLUME,
     certificates.CERTIFICATE_SIGNING_REQUEST,
     in_scans=False,
-    unapproved=Text("Pending", "nobody has approved it", "verify it, and run `kubectl certificate approve`", "access"),
+    unapproved=Text(
+        "Pending",
+        "nobody has approved it",
+        "verify it, and run `kubectl certificate approve`",
+        "access",
+        risk=Risk.PERMISSIONS,
+    ),
     no_pods=Text(
         "NoPods", "no pod has the labels {selector}, so it has no effect", "correct its podSelector", "network"
     ),
@@ -29,6 +35,7 @@ from kajitori.why.view import View, selected
         "it is still reserved for a deleted claim, so no other claim can bind it",
         "remove its claimRef, if another claim may have its data",
         "volume",
+        risk=Risk.DATA,
     ),
 )
 async def find(obj: Object, view: View) -> Findings:
@@ -40,7 +47,7 @@ async def find(obj: Object, view: View) -> Findings:
     elif is_a(obj, certificates.CERTIFICATE_SIGNING_REQUEST) and not status.get("conditions"):
         yield Finding("unapproved")
     elif status.get("phase") == "Released":
-        yield Finding("released", commands=patch(obj, lambda each: each["spec"].pop("claimRef")))
+        yield Finding("released")
     else:
         used, hard = status.get("used") or {}, status.get("hard") or {}
         if full := [

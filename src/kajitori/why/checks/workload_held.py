@@ -2,15 +2,14 @@
 
 A scan reports only a paused rollout that is incomplete."""
 
-from functools import partial
-
 from kajitori.api.kinds import apps
 from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.status import partition_of, status_of, summary_of
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import WORKLOADS, is_a
-from kajitori.why.repairs import Command, address, is_updated_on_delete, kubectl, patch, put
+from kajitori.why.repairs import is_updated_on_delete
 from kajitori.why.view import View
 
 _OLD = "{count} of its pods keep an old template, because "
@@ -19,18 +18,31 @@ _OLD = "{count} of its pods keep an old template, because "
 @check(
     "workload",
     *WORKLOADS,
-    paused=Text("Paused", "the rollout is paused", "resume it"),
-    suspended=Text("Suspended", "the {kind} is suspended", "set spec.suspend to false"),
-    zero=Text("ScaledToZero", "its {field} is 0, so it runs no pod", "raise spec.{field}, unless that is intended"),
+    paused=Text("Paused", "the rollout is paused", "resume it", risk=Risk.INTENDED),
+    suspended=Text("Suspended", "the {kind} is suspended", "set spec.suspend to false", risk=Risk.INTENDED),
+    zero=Text(
+        "ScaledToZero",
+        "its {field} is 0, so it runs no pod",
+        "raise spec.{field}, unless that is intended",
+        risk=Risk.INTENDED,
+    ),
     min_ready=Text(
         "MinReadySeconds",
         "a new pod counts as available only after minReadySeconds, {seconds} s",
         "wait, or lower minReadySeconds",
     ),
     on_delete=Text(
-        "UpdateHeld", _OLD + "its updateStrategy is OnDelete", "delete these pods, or use the strategy RollingUpdate"
+        "UpdateHeld",
+        _OLD + "its updateStrategy is OnDelete",
+        "delete these pods, or use the strategy RollingUpdate",
+        risk=Risk.INTENDED,
     ),
-    partition=Text("UpdateHeld", _OLD + "its rolling update has the partition {partition}", "set the partition to 0"),
+    partition=Text(
+        "UpdateHeld",
+        _OLD + "its rolling update has the partition {partition}",
+        "set the partition to 0",
+        risk=Risk.INTENDED,
+    ),
 )
 async def find(workload: Object, view: View) -> Findings:
     spec, status = workload["spec"], status_of(workload)
@@ -39,27 +51,22 @@ async def find(workload: Object, view: View) -> Findings:
             view.note(f"{Ref.of(workload)} is {'suspended' if spec.get('suspend') else 'scaled to zero'}")
         return
 
-    def setting(path: str, value: object) -> list[Command]:
-        return patch(workload, partial(put, path=path, value=value))
-
     if spec.get("paused"):
-        yield Finding("paused", commands=kubectl("rollout", "resume", *address(workload)))
+        yield Finding("paused")
     if spec.get("suspend"):
-        yield Finding("suspended", {"kind": workload["kind"]}, commands=setting("spec.suspend", False))
+        yield Finding("suspended", {"kind": workload["kind"]})
     is_waiting = status.get("readyReplicas", 0) > status.get("availableReplicas", 0) and not summary_of(workload)[0]
     if is_waiting and spec.get("minReadySeconds") and not is_a(workload, apps.REPLICA_SET):
         yield Finding("min_ready", {"seconds": spec["minReadySeconds"]}, state="progressing")
     for field in ("replicas", "parallelism"):
         if spec.get(field) == 0 and not is_a(workload, apps.REPLICA_SET):
-            yield Finding("zero", {"field": field}, commands=setting(f"spec.{field}", 1), state="unknown")
+            yield Finding("zero", {"field": field}, state="unknown")
     if is_a(workload, apps.DAEMON_SET):
         count = status.get("currentNumberScheduled", 0) - status.get("updatedNumberScheduled", 0)
     else:
         count = status.get("replicas", 0) - status.get("updatedReplicas", 0) if status.get("updateRevision") else 0
     if count > 0 and is_updated_on_delete(workload):
-        commands = setting("spec.updateStrategy.type", "RollingUpdate")
-        yield Finding("on_delete", {"count": count}, commands=commands, state="unknown")
+        yield Finding("on_delete", {"count": count}, state="unknown")
     elif 0 < count <= partition_of(workload):
         about = {"count": count, "partition": partition_of(workload)}
-        commands = setting("spec.updateStrategy.rollingUpdate.partition", 0)
-        yield Finding("partition", about, commands=commands, state="unknown")
+        yield Finding("partition", about, state="unknown")

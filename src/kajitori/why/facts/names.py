@@ -3,24 +3,61 @@
 import difflib
 import re
 from collections.abc import Iterable
-from itertools import islice
+from itertools import islice, zip_longest
 
 from kajitori.api.meta import Object, name_of
 from kajitori.api.resource import Resource
+from kajitori.api.well_known import LABEL_APP_NAME
 from kajitori.why.view import View
 
 _COMPARED_MAX = 2000
 _LISTED_MAX = 8
+_NAMING_LABELS = {"app", "run", "name", "k8s-app", LABEL_APP_NAME}
 
 
 def closest(wanted: str, names: Iterable[str]) -> str:
     """The one name that differs by a typing error, if there is one. Another number names another thing."""
     others = {name: _plain(name) for name in islice(names, _COMPARED_MAX) if name != wanted}
     plain = _plain(wanted)
-    matches = [name for name, other in others.items() if other == plain] or [
-        name for name, other in others.items() if _is_misspelled(plain, other)
-    ]
+    near = [name for name, other in others.items() if _is_misspelled(plain, other) and not _are_siblings(wanted, name)]
+    matches = (
+        [name for name, other in others.items() if other == plain] or [e for e in near if is_typo(wanted, e)] or near
+    )
     return matches[0] if len(matches) == 1 else ""
+
+
+def is_typo(wrong: str, right: str) -> bool:
+    """Stricter than `closest`: the names differ in case or separators, or by one missing, extra or swapped letter.
+    A replaced letter often gives another word, as in `cart` and `card`."""
+    if re.findall(r"\d+", wrong) != re.findall(r"\d+", right) or not wrong or not right:
+        return False
+    if _plain(stem(wrong)) == _plain(stem(right)):
+        return True
+    words = _differing_words(wrong, right)
+    if len(words) != 1:
+        return False
+    short, long = sorted(words[0], key=len)
+    swapped = (long[:at] + long[at + 1] + long[at] + long[at + 2 :] for at in range(len(long) - 1))
+    shortened = (long[:at] + long[at + 1 :] for at in range(1, len(long) - 1))
+    is_plural = long == f"{short}s" and long not in ("https", "grpcs", "amqps", "ldaps", "rediss")
+    return len(short) >= 3 and (short in swapped or short in shortened or is_plural)
+
+
+def is_respelled_label(wrong: tuple[str, str], right: tuple[str, str]) -> bool:
+    """Whether two labels mean the same. Several keys are in use for the name of an application."""
+    has_key = is_typo(wrong[0], right[0]) or {wrong[0], right[0]} <= _NAMING_LABELS
+    return has_key and (wrong[1] == right[1] or is_typo(wrong[1], right[1]))
+
+
+def _differing_words(one: str, other: str) -> list[tuple[str, str]]:
+    words = (re.split(r"[-_./:]", each.lower()) for each in (one, other))
+    return [(first, second) for first, second in zip_longest(*words, fillvalue="") if first != second]
+
+
+def _are_siblings(one: str, other: str) -> bool:
+    """Names such as `data-eu` and `data-us` differ by a whole word."""
+    words = _differing_words(one, other)
+    return len(words) == 1 and not _is_misspelled(*words[0])
 
 
 def stem(name: str) -> str:

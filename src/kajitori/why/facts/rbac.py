@@ -60,6 +60,20 @@ class Request:
         return f"{self.verb} {what} " + (f"in the namespace {self.namespace}" if self.namespace else "in the cluster")
 
 
+def exact_grant(request: Request) -> list[Object]:
+    """A role with only this request, and its binding. RBAC cannot restrict the creation of an object to its name."""
+    names = [request.name] if request.name and (request.verb != "create" or "/" in request.resource) else []
+    words = " ".join((request.subject["name"], request.verb, request.resource, *names))
+    name = re.sub(r"[^a-z0-9]+", "-", words.lower())[:253].strip("-")
+    kind = "Role" if request.namespace else "ClusterRole"
+    metadata = {"name": name} | ({"namespace": request.namespace} if request.namespace else {})
+    rule = {"apiGroups": [request.group], "resources": [request.resource], "verbs": [request.verb]}
+    rule |= {"resourceNames": names} if names else {}
+    common = {"apiVersion": rbac.ROLE.api_version, "metadata": metadata}
+    binding = {"roleRef": {"apiGroup": rbac.ROLE.group, "kind": kind, "name": name}, "subjects": [request.subject]}
+    return [{**common, "kind": kind, "rules": [rule]}, {**common, "kind": f"{kind}Binding", **binding}]
+
+
 def is_bound(binding: Object, request: Request) -> bool:
     for each in binding.get("subjects") or ():
         account = (each.get("namespace") or namespace_of(binding), each["name"])

@@ -1,5 +1,6 @@
 """The pods and endpoints of a Service, and the objects that refer to one."""
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
@@ -22,6 +23,10 @@ EXTENSIONS = (*WEBHOOKS, apiregistration.API_SERVICE, apiextensions.CUSTOM_RESOU
 """The kinds that make the API server call a Service."""
 FRONTS = (networking.INGRESS, *ROUTES, *EXTENSIONS)
 """The kinds that send requests to Services."""
+
+
+AUXILIARY_PORT = re.compile(r"(?i)metric|prom|health|admin|debug|pprof|management")
+"""The name of a port that is not for an application's clients."""
 
 
 class Backend(NamedTuple):

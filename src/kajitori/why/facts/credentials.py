@@ -1,0 +1,39 @@
+"""The credentials that the pods of an object know, and may therefore print."""
+
+import re
+from contextlib import suppress
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.objects.pod_references import targets_of_pod
+from kajitori.api.objects.pods import containers_of
+from kajitori.why.facts.services import pods_of
+from kajitori.why.kinds import has_pod_spec, is_a
+from kajitori.why.masking import Mask, decode_secret, find_credentials
+from kajitori.why.repairs import template_of
+from kajitori.why.view import Unreadable, View
+
+
+async def mask_for(obj: Object | None, view: View) -> Mask:
+    """Without the permission to get Secrets, it hides only what has the form of a credential."""
+    with suppress(Unreadable):
+        if obj and is_a(obj, core.SERVICE):
+            obj = next(iter(await pods_of(obj, view)), None)
+    if obj is None or not has_pod_spec(obj):
+        return Mask()
+    pod = {"metadata": obj["metadata"], "spec": template_of(obj)["spec"]}
+    return await view.once(("mask", uid_of(pod)), lambda: _read_mask(pod, view))
+
+
+async def _read_mask(pod: Object, view: View) -> Mask:
+    values = set(find_credentials(pod))
+    names = {name_of(pod), namespace_of(pod), *(each["name"] for each in containers_of(pod["spec"]))}
+    for plural, namespace, name in set(targets_of_pod(pod)):
+        names.add(name)
+        with suppress(Unreadable):
+            if plural == "secrets":
+                values.update(decode_secret(await view.get(core.SECRET, name, namespace) or {}))
+            elif plural == "configmaps":
+                values.update(find_credentials(await view.get(core.CONFIG_MAP, name, namespace)))
+    # To hide a word of a name that is shown anyway would give the value away.
+    return Mask(values - names - {word for name in names for word in re.split(r"[-.]", name)})

@@ -1,0 +1,183 @@
+"""What no command may do, whichever check proposes it."""
+
+import json
+from functools import partial
+
+import pytest
+
+from kajitori.api.kinds import apps
+from kajitori.testing.simulated import simulated_cluster
+from kajitori.why.access import explain_request
+from kajitori.why.facts.managers import manager_of
+from kajitori.why.facts.names import is_typo
+from kajitori.why.facts.rbac import Request
+from kajitori.why.gate.review import Proposal, review_fix
+from kajitori.why.gate.risks import Risk
+from kajitori.why.masking import Mask
+from kajitori.why.objects import explain_object
+from kajitori.why.repairs import Command, create, create_service_account, delete, patch, put
+from kajitori.why.text import render
+from kajitori.why.translations import translate_sentence
+from kajitori.why.view import View
+from tests.support.why import grant
+from tests.why.catalogue.manifests import DATA, READER, WEB, app, behave, binding, claim, doc, ingress, service
+from tests.why.catalogue.objects import ACCOUNT, SECRET
+from tools.harness.cluster import ROOT
+
+pytestmark = pytest.mark.anyio
+MISSPELLED = app("envFrom: [{secretRef: {name: databse}}]")
+USES = "envFrom: [{secretRef: {name: database}}]"
+HELM = {"annotations": {"meta.helm.sh/release-name": "shop"}}
+SETTINGS = "envFrom: [{configMapRef: {name: settings}}]"
+
+
+def with_metadata(obj, metadata):
+    return obj | {"metadata": obj["metadata"] | metadata}
+
+
+def logs(line):
+    return behave(f"labels: {{app: web}}, runsFor: 1s, exitCode: 1, logs: {json.dumps(line)}")
+
+
+def denied(verb, resource, namespace="default"):
+    request = f'{verb} resource "{resource}" in API group "" in the namespace "{namespace}"'
+    return logs(f'{resource} "x" is forbidden: User "system:serviceaccount:default:default" cannot {request}')
+
+
+async def explain(objects, ask="deploy/web", user=""):
+    async with simulated_cluster(1) as cluster:
+        await cluster.apply(objects)
+        await cluster.advance(20)
+        view = View(cluster.client_of(user) if user else cluster.client, cluster.clock)
+        return await explain_object(view, *ask.split("/"), "default")
+
+
+WITHHELD = {
+    "secret of another": (Risk.IN_USE, SECRET, MISSPELLED, app(USES, name="db")),
+    "secret of one at zero": (Risk.IN_USE, SECRET, MISSPELLED, app(USES, spec="replicas: 0", name="db")),
+    "secret of a CronJob": (Risk.IN_USE, SECRET, MISSPELLED, app(USES, "", "schedule: '@yearly'", "db", "CronJob")),
+    "secret of an Ingress": (Risk.IN_USE, SECRET, MISSPELLED, ingress(spec="tls: [{secretName: database}]")),
+    "secret of a release": (Risk.IN_USE, with_metadata(SECRET, HELM), MISSPELLED),
+    "claim of another": (Risk.IN_USE, claim(), app(pod=DATA, name="db"), app(pod=DATA.replace("data}", "daat}"))),
+    "another word": (Risk.GUESS, doc("Secret", "card"), app("envFrom: [{secretRef: {name: cart}}]")),
+    "similar account": (Risk.PERMISSIONS, ACCOUNT, app(pod="serviceAccountName: runer")),
+    "shared account": (Risk.PERMISSIONS, denied("get", "configmaps"), WEB, app(name="db")),
+    "asks for secrets": (Risk.PERMISSIONS, denied("get", "secrets"), WEB),
+    "asks for pods": (Risk.PERMISSIONS, denied("create", "pods"), WEB),
+    "asks elsewhere": (Risk.PERMISSIONS, denied("get", "configmaps", "kube-system"), WEB),
+    "failover": (Risk.SELECTOR, WEB, service(spec="selector: {app: web, role: primary}")),
+    "possible cause": (Risk.UNCONFIRMED, WEB, service("port: 80")),
+    "helm": (Risk.MANAGED, SECRET, with_metadata(MISSPELLED, HELM)),
+    "shared settings": (
+        Risk.IN_USE,
+        *(doc("ConfigMap", "settings", "data: {DB_HOST: ordres}"), logs("lookup ordres: no such host")),
+        *(app(SETTINGS), app(SETTINGS, name="orders"), service(name="orders")),
+    ),
+    "password in the value": (
+        Risk.CREDENTIAL,
+        *(app("env: [{name: URL, value: 'pg://a:made-up@ordres'}]"), logs("lookup ordres: no such host")),
+        service(name="orders"),
+    ),
+}
+
+
+@pytest.mark.parametrize("name", WITHHELD)
+async def test_a_risky_fix_has_words_and_no_command(name):
+    risk, *objects = WITHHELD[name]
+    text = render(await explain(objects))
+    assert "Fix: " in text and f"Risk: {risk}" in text and "Run:" not in text, text
+
+
+async def test_a_command_needs_the_permission_to_look_for_other_users():
+    roles = [
+        e for kind in ("pods", "replicasets", "deployments", "secrets") for e in grant("ann", ["get", "list"], kind)
+    ]
+    (by_ann,) = (await explain([*roles, SECRET, MISSPELLED], user="ann")).root_causes()
+    (by_admin,) = (await explain([SECRET, MISSPELLED])).root_causes()
+    assert (by_ann.command, by_ann.risk) == ("", Risk.UNVERIFIED)
+    assert by_admin.command and not by_admin.risk
+
+
+async def test_the_gate_withholds_what_it_does_not_know_to_be_safe():
+    async with simulated_cluster(1) as cluster:
+        bound = binding("kind: ServiceAccount, name: revoked")
+        web, front, role, bound = await cluster.apply([WEB, service(), READER, bound])
+        edits = [
+            (web, "spec.template.spec.serviceAccountName", "admin"),
+            (web, "spec.template.spec.hostPID", True),
+            (web, "spec.template.spec.securityContext.runAsUser", 0),
+            (web, "spec.template.spec.tolerations", [{}]),
+            (web, "spec.template.spec.volumes", [{"name": "v", "hostPath": {"path": "/"}}]),
+            (with_metadata(web, {"finalizers": ["a/b"]}), "metadata.finalizers", []),
+            (front, "spec.selector", {}),
+            (front, "spec.type", "LoadBalancer"),
+            (role, "rules", [{"verbs": ["*"]}]),
+            (bound, "subjects", [{"kind": "User", "name": "jane"}]),
+        ]
+        proposals = [patch(obj, partial(put, path=path, value=value)) for obj, path, value in edits]
+        proposals += [create(READER), create(SECRET), create(doc("ConfigMap", "other/copy")), delete(web)]
+        proposals += [create_service_account("revoked", "default"), [Command([("drain", "a")])]]
+        for commands in proposals:
+            verdict = await review_fix(Proposal(commands, web, is_certain=True), Mask(), View(cluster.client))
+            assert verdict.risk and not verdict.command, commands[0].calls
+
+
+def test_only_the_gate_makes_a_command_line():
+    users = {each.name for each in (ROOT / "src/kajitori/why").rglob("*.py") if "command_line(" in each.read_text()}
+    assert users == {"repairs.py", "review.py"}
+
+
+async def test_a_grant_is_as_narrow_as_the_request_beside_a_similar_administrator():
+    async with simulated_cluster(0) as cluster:
+        await cluster.apply(binding("kind: User, name: jnae", "cluster-admin", kind="ClusterRole"))
+        found = await explain_request(View(cluster.client), Request("jane", "get", "", "configmaps", "default", "web"))
+        assert '"verbs":["get"],"resourceNames":["web"]' in found.causes[0].command
+        assert "patch" not in found.causes[0].command
+        found = await explain_request(View(cluster.client), Request("jane", "escalate", "", "clusterroles"))
+        assert (found.causes[0].command, found.causes[0].risk) == ("", Risk.PERMISSIONS)
+
+
+async def test_an_undo_passes_the_gate_and_shows_no_password():
+    def version(number):
+        return app(f"image: 'web:{number}', env: [{{name: DB_PASSWORD, value: made-up-{number}}}]")
+
+    async with simulated_cluster(1, journal=True) as cluster:
+        await cluster.apply([behave("image: 'web:2', runsFor: 1s, exitCode: 1"), version(1)])
+        await cluster.advance(5)
+        await cluster.client.patch(apps.DEPLOYMENT, "web", {"spec": version(2)["spec"]}, "default")
+        await cluster.advance(30)
+        found = await explain_object(View(cluster.client, cluster.clock), "deploy", "web", "default")
+        assert "DB_PASSWORD" in render(found) and "Undo:" not in render(found)
+        assert "made-up" not in json.dumps(found.document())
+
+
+async def test_the_owner_is_named_with_the_field_to_change():
+    (cause,) = (await explain([SECRET, with_metadata(MISSPELLED, HELM)])).root_causes()
+    field = "spec.template.spec.containers[0].envFrom[0].secretRef.name"
+    assert cause.owner == f"Helm release default/shop manages Deployment default/web: change {field} there"
+
+
+@pytest.mark.parametrize(
+    ("metadata", "manager"),
+    [
+        ({"labels": {"app.kubernetes.io/instance": "a"}}, ""),
+        (HELM | {"labels": {"helm.toolkit.fluxcd.io/name": "a"}}, "Flux HelmRelease n/a"),
+        ({"labels": {"kustomize.toolkit.fluxcd.io/name": "a"}}, "Flux Kustomization n/a"),
+        ({"annotations": {"argocd.argoproj.io/tracking-id": "a:apps/Deployment:n/web"}}, "Argo CD Application a"),
+        ({"managedFields": [{"manager": "argocd-controller"}]}, "Argo CD Application"),
+        ({"ownerReferences": [{"kind": "Database", "name": "a", "controller": True}]}, "Database a"),
+    ],
+)
+def test_managers(metadata, manager):
+    assert manager_of({"metadata": {"namespace": "n", **metadata}}) == manager
+
+
+def test_a_sibling_is_no_typing_error():
+    typos = "databse:database wbe:web LOG_LEVEL:log-level web-svc:web order:orders"
+    siblings = "data-eu:data-us db-ro:db-rw db-r:db-ro db-1:db-2 v12:v21 east:west jane:janet prod:nprod db:db-a"
+    assert all(is_typo(*each.split(":")) for each in typos.split())
+    assert not any(is_typo(*each.split(":")) for each in siblings.split())
+
+
+def test_each_risk_has_a_japanese_text():
+    assert [each for each in Risk if translate_sentence(each, "ja") == each] == []

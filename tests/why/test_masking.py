@@ -1,0 +1,84 @@
+"""Credentials are hidden, and the errors around them stay readable."""
+
+import json
+
+import pytest
+
+from kajitori.why.masking import Mask, hide_credentials
+from kajitori.why.objects import explain_object
+from kajitori.why.scan import scan
+from kajitori.why.traffic import follow_url
+from kajitori.why.view import View
+from tests.support.why import in_cluster
+from tests.why.catalogue.manifests import app, behave, doc, service
+from tests.why.test_errors import LINES
+
+HIDDEN = """\
+cannot parse "postgres://shop:X@db:5432/shop"
+redis://:X@cache
+shop:X@tcp(db:3306)/shop
+host=db password=X user=shop
+Server=db;Pwd=X
+DB_PASSWORD: X
+{"apiKey": "X", "user": "shop"}
+msg="{\\"client_secret\\":\\"X\\"}"
+{'password': 'X'}
+invalid percent-encoded token: "X"
+ALTER ROLE shop PASSWORD 'X'
+app --db-password X --verbose
+mysql -h db -pX shop
+redis-cli -h cache -a X ping
+curl -u shop:X http://api
+>>> 'requirepass X'"""
+KEPT = """\
+failed to fetch anonymous token: unexpected status: 401
+failed to get token: Get "https://registry.test/token": i/o timeout
+open /var/run/secrets/kubernetes.io/serviceaccount/token: no such file
+secret "database" not found
+couldn't find key password in Secret default/database
+invalid bearer token
+psql postgres://shop:$(PASSWORD)@db
+pull https://registry.test:5000/web@sha256:12ab
+automountServiceAccountToken: false"""
+
+
+@pytest.mark.parametrize("line", HIDDEN.splitlines())
+def test_a_credential_is_recognized_by_its_form(line):
+    for value in ("Made/Up@Word%71", "madeup"):
+        assert hide_credentials(line.replace("X", value)) == line.replace("X", "<redacted>")
+
+
+def test_other_text_is_kept():
+    lines = [*KEPT.splitlines(), *LINES.values()]
+    assert list(map(hide_credentials, lines)) == lines
+
+
+def test_a_known_value_is_hidden_also_if_it_is_cut_off():
+    assert (
+        Mask(["0123456789abcdefghij", "pine"]).hide("alpine pine 0123456789abcdefg") == "alpine <redacted> <redacted>"
+    )
+
+
+@in_cluster
+async def test_no_result_has_a_value_that_the_pod_knows(cluster):
+    await cluster.apply(
+        [
+            doc("Secret", "db", "stringData: {URL: 'pg://shop:Planted%One@db', LICENCE: Planted two}"),
+            doc("Secret", "file", "stringData: {a.ini: 'password = Planted3'}"),
+            behave("runsFor: 1s, exitCode: 1, logs: 'error: bad Planted%One Planted%20two Planted3 Planted4 Planted5'"),
+            app(
+                "envFrom: [{secretRef: {name: db}}], env: [{name: API_KEY, value: Planted4}], "
+                "command: [a, --token, Planted5]",
+                "volumes: [{name: v, secret: {secretName: file}}]",
+            ),
+            service(),
+        ]
+    )
+    await cluster.advance(25)
+    for ask in (
+        scan,
+        lambda view: explain_object(view, "deploy", "web", "default"),
+        lambda view: follow_url(view, "http://web/?token=Planted6", "default"),
+    ):
+        text = json.dumps((await ask(View(cluster.client, cluster.clock))).document())
+        assert "error: bad <redacted>" in text and "Planted" not in text
