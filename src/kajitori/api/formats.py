@@ -60,7 +60,7 @@ _PERCENT_RULE = (
 )
 PORT_RANGE = "must be between 1 and 65535, inclusive"
 IP_RULE = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
-_HOST_BITS = "must not have bits set beyond the prefix length"
+HOST_BITS_RULE = "must not have bits set beyond the prefix length"
 CIDR_RULE = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
@@ -180,7 +180,7 @@ def cidr_errors(text: str) -> list[str]:
     if _is_mapped(address):
         return ["must not have an IPv4-mapped IPv6 address"]
     if interface.ip != interface.network.network_address:
-        return [_HOST_BITS]
+        return [HOST_BITS_RULE]
     return []
 
 
@@ -188,7 +188,7 @@ def legacy_cidr_errors(text: str) -> list[str]:
     """A CIDR in a field that is older than the strict rules. Without their gate it may have host bits. Leading zeros
     and IPv4-mapped addresses stay invalid, although upstream accepts them then: programs read them differently."""
     errors = cidr_errors(text)
-    return [] if errors == [_HOST_BITS] and not enabled("StrictIPCIDRValidation") else errors
+    return [] if errors == [HOST_BITS_RULE] and not enabled("StrictIPCIDRValidation") else errors
 
 
 def service_name_errors(text: str) -> Sequence[str]:

@@ -79,6 +79,8 @@ def init_containers(path: str, containers: Sequence[Object], context: PodContext
         if is_sidecar and container.get("restartPolicyRules") and not enabled("RestartAllContainersOnContainerExits"):
             detail = "restartPolicyRules are not allowed for init containers with restart policy Always"
             yield forbidden(f"{at}.restartPolicyRules", detail)
+            # An update may be exempt from that error, but not from the others.
+            yield from (error for error in _restart_rules(at, container) if error.value != "RestartAllContainers")
         else:
             yield from _restart_rules(at, container)
         yield from _unique_name(at, container, context)

@@ -6,6 +6,7 @@ import ipaddress
 from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import (
     CIDR_RULE,
+    HOST_BITS_RULE,
     cidr_errors,
     is_ip,
     label_errors,
@@ -227,7 +228,7 @@ def _ip_block(path: str, block: Object) -> Errors:
         at = f"{path}.except[{index}]"
         excluded_problems = legacy_cidr_errors(excluded)
         yield from must(at, excluded, excluded_problems)
-        if not problems and not excluded_problems and not _strictly_inside(excluded, cidr):
+        if {*problems, *excluded_problems} <= {HOST_BITS_RULE} and not _strictly_inside(excluded, cidr):
             yield invalid(at, excluded, "must be a strict subset of `cidr`")
 
 

@@ -76,7 +76,7 @@ def validate(resource: Resource, metadata: Object, stored: Object | None = None)
     name = metadata.get("name")
     if not name:
         errors.append(required("metadata.name", "name or generateName is required"))
-    else:
+    elif stored is None or name != stored.get("name"):
         errors += [invalid("metadata.name", name, e) for e in name_errors(resource, name)]
     namespace = metadata.get("namespace") or ""
     if resource.namespaced:

@@ -11,6 +11,7 @@ from kajitori.api.field_errors import FieldError
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.validation import v1_34
+from kajitori.api.validation.ratcheting import without_ratcheted
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import metadata as object_meta
 from kajitori.apiserver.rest.decoding import shown_as_sent
@@ -63,10 +64,13 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
         errors = each_time(resource, errors, subresource)
     own = [] if shares_spec(resource, subresource) and _is_only_status(new, old) else _own_errors(resource, new, old)
     changes: list[FieldError] = []
-    if own and resource.schema is None and content_of(new) == content_of(old):
+    if own and resource.schema is None:
         # An earlier version may have stored what is rejected now. Its status must still move, and its finalizers go.
-        stored = _own_errors(resource, old, old)
-        own = [error for error in own if error not in stored]
+        if content_of(new) == content_of(old):
+            stored = _own_errors(resource, old, old)
+            own = [error for error in own if error not in stored]
+        elif resource.validate is not None:
+            own = without_ratcheted(own, resource.validate(old))
     if (validate_update := resource.validate_update_of(subresource)) is not None:
         changes = validate_update(new, old)
     if (own or changes) and not subresource and _is_1_34(resource) and resource.kind in v1_34.UPDATE_CHECKS:
