@@ -46,6 +46,8 @@ ANNOTATION_HELM_NAMESPACE = "meta.helm.sh/release-namespace"
 # Annotations
 ANNOTATION_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 ANNOTATION_CHANGE_CAUSE = "kubernetes.io/change-cause"
+ANNOTATION_SOURCE_TEMPLATE = "kajitori.dev/source-template-hash"
+"""On a ReplicaSet whose template the API server changed: the hash of the Deployment's template."""
 ANNOTATION_REVISION = "deployment.kubernetes.io/revision"
 ANNOTATION_MIRROR_POD = "kubernetes.io/config.mirror"
 """The node runs this pod from a local manifest."""

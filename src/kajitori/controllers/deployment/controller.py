@@ -176,6 +176,8 @@ class DeploymentController(Controller):
                 await self._report_failed_create(deployment, wanted, error)
             raise
         else:
+            if not revisions.same_template(deployment, new):
+                new = await self._accept_changed_template(deployment, new)
             if replicas:
                 self._record_scaling(deployment, new, 0, replicas)
         status = deployment.get("status") or {}
@@ -183,6 +185,15 @@ class DeploymentController(Controller):
             message = f'Created new replica set "{name_of(new)}"'
             status = statuses.with_progressing(deployment, "True", statuses.CREATED, message, self.clock.now())
         return self._with_revision(deployment, str(revision), status), new, old
+
+    async def _accept_changed_template(self, deployment: Object, new: Object) -> Object:
+        """Otherwise the set would count as a hash collision, and so would each of its successors, without end."""
+        message = (
+            f'The API server changed the pod template of replica set "{name_of(new)}", so its pods differ from the '
+            "Deployment's template: look for fields of disabled feature gates, and for mutating admission"
+        )
+        self.events.event(deployment, "Warning", "ReplicaSetTemplateChanged", message)
+        return await self.writes.patch(REPLICA_SET, new, revisions.source_patch(deployment))
 
     async def _adopt_or_dodge(self, deployment: Object, wanted: Object) -> Object:
         """Return the existing set of that name if it is ours with this template; otherwise count a hash collision."""

@@ -4,7 +4,12 @@ import copy
 from collections.abc import Iterable, Sequence
 
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, owner_reference, uid_of
-from kajitori.api.well_known import ANNOTATION_LAST_APPLIED, ANNOTATION_REVISION, LABEL_POD_TEMPLATE_HASH
+from kajitori.api.well_known import (
+    ANNOTATION_LAST_APPLIED,
+    ANNOTATION_REVISION,
+    ANNOTATION_SOURCE_TEMPLATE,
+    LABEL_POD_TEMPLATE_HASH,
+)
 from kajitori.controllers.deployment.scaling import DESIRED_REPLICAS, MAX_REPLICAS, max_surge
 from kajitori.controllers.hashing import template_hash
 from kajitori.controllers.replicas import replicas_of
@@ -17,6 +22,7 @@ ROLLBACK_TO = "deprecated.deployment.rollback.to"
 _NOT_COPIED = {
     ANNOTATION_LAST_APPLIED,
     ANNOTATION_REVISION,
+    ANNOTATION_SOURCE_TEMPLATE,
     REVISION_HISTORY,
     DESIRED_REPLICAS,
     MAX_REPLICAS,
@@ -40,9 +46,17 @@ def by_age(replica_sets: Iterable[Object]) -> list[Object]:
 
 def same_template(deployment: Object, replica_set: Object) -> bool:
     """Whether both templates make equal pods, apart from the hash label that the controller adds."""
+    source = annotations_of(replica_set).get(ANNOTATION_SOURCE_TEMPLATE)
+    if source is not None and source == template_hash(deployment["spec"]["template"]):
+        return True
     return make_equal_pods(
         _without_hash(deployment["spec"]["template"]), _without_hash(replica_set["spec"]["template"])
     )
+
+
+def source_patch(deployment: Object) -> Object:
+    """Makes `same_template` true for a set, as long as the Deployment's template stays."""
+    return {"metadata": {"annotations": {ANNOTATION_SOURCE_TEMPLATE: template_hash(deployment["spec"]["template"])}}}
 
 
 def _without_hash(template: Object) -> Object:
