@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.kit.clock import SystemClock, VirtualClock, within
+from kajitori.kit.clock import StepDetector, SystemClock, VirtualClock, sleep_until, within
 
 
 def virtually(scenario):
@@ -182,5 +182,36 @@ def test_a_task_that_never_waits_is_named():
             await clock.advance(1)
         assert clock.now() == 0
         task.cancel()
+
+    asyncio.run(scenario())
+
+
+def test_detector_wakes_pending_timers_once_after_a_step_and_then_rests():
+    async def scenario():
+        clock, fired = VirtualClock(), []
+        detector = StepDetector(clock)
+        detector.wake_later(7200, lambda: fired.append("deadline"))
+        detector.wake_later(7200, lambda: fired.append("cancelled")).cancel()
+        await clock.advance(600)
+        assert fired == []
+        clock.step_wall_clock(3600)
+        await clock.advance(30)
+        assert fired == ["deadline"]
+        assert clock.next_due_s() == float("inf")
+
+    asyncio.run(scenario())
+
+
+def test_only_sleep_until_follows_the_wall_clock():
+    async def scenario():
+        clock = VirtualClock()
+        deadline = asyncio.create_task(sleep_until(clock, clock.now() + 1000))
+        duration = asyncio.create_task(clock.sleep(1000))
+        await clock.settle()
+        for step_s, is_due in ((-500, False), (1000, False), (500, True)):
+            clock.step_wall_clock(step_s)
+            await clock.advance(30)
+            assert deadline.done() == is_due
+        assert duration.cancel()
 
     asyncio.run(scenario())

@@ -31,10 +31,6 @@ class Clock(Protocol):
     def call_later(self, delay_s: float, callback: Callable[[], None]) -> "Timer":
         """Call the function after the delay, unless the returned timer is cancelled."""
 
-    def wake_later(self, delay_s: float, callback: Callable[[], None]) -> "Timer":
-        """`call_later` for deadlines in wall time. It also fires early after a suspend or a step of the wall clock, so
-        the callback must check what is due."""
-
 
 class Timer(Protocol):
     def cancel(self) -> None: ...
@@ -247,10 +243,18 @@ def _warn_of_opaque_loop(module: str) -> None:
     )
 
 
+def wake_later(clock: Clock, delay_s: float, callback: Callable[[], None]) -> Timer:
+    """`call_later` for deadlines in wall time. It also fires early after a suspend or a step of the wall clock, so the
+    callback must check what is due. A user's own `Clock` need not notice steps."""
+    if isinstance(clock, SystemClock | VirtualClock):
+        return clock.wake_later(delay_s, callback)
+    return clock.call_later(delay_s, callback)
+
+
 async def sleep_or_wake(clock: Clock, duration_s: float) -> None:
     """Sleep, but return early after a suspend or a step of the wall clock."""
     woken = asyncio.Event()
-    timer = clock.wake_later(max(duration_s, 0.001), woken.set)  # a shorter delay may be lost in rounding
+    timer = wake_later(clock, max(duration_s, 0.001), woken.set)  # a shorter delay may be lost in rounding
     try:
         await woken.wait()
     finally:

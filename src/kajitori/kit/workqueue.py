@@ -19,7 +19,7 @@ from collections.abc import Hashable
 from typing import Generic, TypeVar
 
 from kajitori.kit.backoff import Backoff
-from kajitori.kit.clock import Clock, Timer
+from kajitori.kit.clock import Clock, Timer, wake_later
 from kajitori.kit.series import Durations
 
 K = TypeVar("K", bound=Hashable)
@@ -82,7 +82,7 @@ class WorkQueue(Generic[K]):
             if earlier_s <= due_s:
                 return
             timer.cancel()
-        self._timers[key] = (due_s, self._clock.wake_later(delay_s, lambda: self._fire(key)))
+        self._timers[key] = (due_s, wake_later(self._clock, delay_s, lambda: self._fire(key)))
 
     def cancel_delayed(self, key: K) -> None:
         if delayed := self._timers.pop(key, None):

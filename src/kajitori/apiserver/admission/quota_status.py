@@ -11,7 +11,7 @@ from kajitori.apiserver.admission.plugin import Kind
 from kajitori.apiserver.admission.quota_subscriptions import Subscriptions
 from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.kit.clock import Clock, Timer
+from kajitori.kit.clock import Clock, Timer, wake_later
 
 log = logging.getLogger(__name__)
 # Changes within this time are written together.
@@ -102,8 +102,8 @@ class QuotaStatus:
         """Sets the namespace's only timer to the time when the next deleted pod stops counting."""
         self._cancel_recount(namespace)
         if namespace in self._quotas:
-            self._timers[namespace] = self._clock.wake_later(
-                max(delay_s, 0) + _GATHER_S, lambda: self._touch(namespace)
+            self._timers[namespace] = wake_later(
+                self._clock, max(delay_s, 0) + _GATHER_S, lambda: self._touch(namespace)
             )
 
     def _cancel_recount(self, namespace: str) -> None:

@@ -27,7 +27,7 @@ from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid
 from kajitori.api.objects.pods import SOURCE, ContainerKind, containers_of
 from kajitori.api.times import parse_timestamp
 from kajitori.kit.backoff import Backoff
-from kajitori.kit.clock import Timer
+from kajitori.kit.clock import Timer, wake_later
 from kajitori.kubelet.pods.action_runner import ActionFailed, PodActions
 from kajitori.kubelet.pods.actions import Action, Report
 from kajitori.kubelet.pods.container_status import container_id
@@ -276,7 +276,7 @@ class PodWorker:
                 self._refresh = self._refresh or (rotation_s is not None and rotation_s <= clock.now())
                 self._wakeup.set()
 
-            self._timer = clock.wake_later(max(0.0, min(due)), wake)
+            self._timer = wake_later(clock, max(0.0, min(due)), wake)
 
     async def _observe(self) -> bool:
         """Read the runtime's records. Returns whether that succeeded; if not, it is tried again later."""
