@@ -3,7 +3,7 @@
 from typing import Any
 
 from kajitori.api.errors import Conflict, NotFound
-from kajitori.api.meta import Object, is_deleting, uid_of
+from kajitori.api.meta import Object, is_deleting, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context
@@ -24,7 +24,7 @@ from kajitori.controllers.garbage.graph import (
 )
 from kajitori.kit.cache import BoundedCache
 
-# Owners known to be absent. A uid is never reused, so this only saves requests.
+# Owners known to be absent. A uid is never reused.
 ABSENT_MAX = 500
 
 
@@ -54,6 +54,8 @@ class GarbageCollector(Loop[Uid]):
 
     def _changed(self, resource: Resource, kind: WatchEventType, obj: Object, old: Object | None) -> None:
         if kind is WatchEventType.DELETED:
+            if obj is not old:  # reported by the server, which may stop serving the kind before it can be asked
+                self._note_absent(obj)
             look = self.graph.remove(uid_of(obj))
         elif old is not None and is_same_node(obj, old):
             return
@@ -64,6 +66,11 @@ class GarbageCollector(Loop[Uid]):
                 look.discard(node.uid)
         for uid in look:
             self.queue.add(uid)
+
+    def _note_absent(self, owner: Object) -> None:
+        for dependent in self.graph.dependents(uid_of(owner)):
+            if namespace_of(owner) in ("", dependent.key.namespace):
+                self._absent[dependent.key.namespace, uid_of(owner)] = None
 
     async def reconcile(self, key: Uid) -> float | None:
         node = self.graph.get(key)
