@@ -227,6 +227,8 @@ class FakeClient:
                 "groups": [{"name": g, "versions": versions[g], "preferredVersion": versions[g][0]} for g in groups]
             }
         group_version = path.removeprefix("/apis/").removeprefix("/api/")
+        if path.startswith("/apis/") and "/" not in group_version:
+            return next((each for each in self._discovery("/apis")["groups"] if each["name"] == group_version), None)
         found = [r for r in self.kinds if r.api_version == group_version]
         return {
             "resources": [

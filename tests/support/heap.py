@@ -1,34 +1,28 @@
-"""Finds what still refers to a name in this process."""
+"""Counts the entries of all tables that some objects refer to."""
 
 import gc
 import types
 from collections import Counter, deque
 from collections.abc import Iterable
 
-_OPAQUE = (type, types.ModuleType, types.CodeType)
+from kajitori.kit.cache import BoundedCache
+
+_SKIPPED = (type, types.ModuleType, types.CodeType, BoundedCache)
 
 
-def find_holders(text: str, roots: Iterable[object]) -> Counter[str]:
-    """Counts the strings with this text that the roots reach, by the `Class.attribute` nearest to each. Globals are
-    not followed."""
+def count_entries(roots: Iterable[object]) -> Counter[str]:
+    """By `Class.attribute`, for Kajitori's classes without slots. Globals and bounded caches are left out."""
     found: Counter[str] = Counter()
-    waiting = deque((root, "") for root in roots)
-    seen: dict[int, object] = {id(text): text}
+    waiting = list(roots)
+    seen: dict[int, object] = {}
     while waiting:
-        value, holder = waiting.popleft()
-        if id(value) in seen or isinstance(value, _OPAQUE):
+        value = waiting.pop()
+        if id(value) in seen or isinstance(value, _SKIPPED) or (type(value) is dict and "__builtins__" in value):
             continue
         seen[id(value)] = value
-        if isinstance(value, str):
-            found[holder] += text in value
-        else:
-            waiting.extend(_children(value, holder))
-    return +found
-
-
-def _children(value: object, holder: str) -> list[tuple[object, str]]:
-    if isinstance(value, dict):
-        return [] if "__builtins__" in value else [(each, holder) for each in (*value, *value.values())]
-    named = getattr(value, "__dict__", {}) if str(type(value).__module__).startswith("kajitori") else {}
-    attributes = [(each, f"{type(value).__name__}.{name}") for name, each in named.items()]
-    return attributes + [(each, holder) for each in gc.get_referents(value)]
+        waiting += gc.get_referents(value)
+        if str(type(value).__module__).startswith("kajitori."):
+            for name, table in getattr(value, "__dict__", {}).items():
+                if isinstance(table, dict | list | set | deque) and not isinstance(table, BoundedCache):
+                    found[f"{type(value).__name__}.{name}"] += len(table)
+    return found

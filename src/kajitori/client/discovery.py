@@ -1,13 +1,14 @@
 """Asks an API server for its kinds: in two requests if it has aggregated discovery, else in one per group version."""
 
 import asyncio
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from http import HTTPStatus
 
 import orjson
 
-from kajitori.api.errors import StatusError
+from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client, Disconnected
@@ -37,7 +38,7 @@ async def discover(client: Client) -> Discovery:
     """Raises StatusError or Disconnected if not even the groups can be read."""
     core, groups = await asyncio.gather(_read(client, "/api"), _read(client, "/apis"))
     if groups.get("kind") != AGGREGATED:
-        return await _discover_each(client, groups)
+        return await _discover_each(client, groups.get("groups") or (), {"v1": "/api/v1"})
     found = Discovery()
     for group in (*(core.get("items") or ()), *(groups.get("items") or ())):
         found.resources.extend(parse_group(group))
@@ -53,9 +54,17 @@ async def served_kinds(client: Client) -> list[Resource]:
     return (await discover(client)).preferred()
 
 
-async def _discover_each(client: Client, groups: Object) -> Discovery:
-    paths = {"v1": "/api/v1"}
-    for group in groups.get("groups") or ():
+async def discover_group(client: Client, group: str) -> Discovery:
+    """One named group, which is empty if it is not served. Raises like `discover`."""
+    try:
+        return await _discover_each(client, [await _read(client, f"/apis/{group}")], {})
+    except NotFound:
+        return Discovery()
+
+
+async def _discover_each(client: Client, groups: Iterable[Object], core_paths: dict[str, str]) -> Discovery:
+    paths = dict(core_paths)
+    for group in groups:
         for version in filter(None, (group.get("preferredVersion"), *group["versions"])):
             paths[version["groupVersion"]] = f"/apis/{version['groupVersion']}"
     documents = await asyncio.gather(*(_read(client, path) for path in paths.values()), return_exceptions=True)

@@ -4,12 +4,14 @@ from collections.abc import Iterable
 
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.kinds.apiregistration import API_SERVICE
-from kajitori.api.meta import Object, ObjectKey, condition_is
+from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
 from kajitori.kit.backoff import Backoff
 
 ALL = ObjectKey("", "kinds")
+"""Every other key is ("group", NAME)."""
+BY_GROUP = "group"
 RETRY = Backoff(initial_s=1.0, max_s=60.0)
 
 
@@ -19,27 +21,43 @@ class DiscoveryController(Controller):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
+        self._definitions = context.informer(CUSTOM_RESOURCE_DEFINITION)
+        self._definitions.add_index(BY_GROUP, lambda crd: [crd["spec"]["group"]])
         self._incomplete = 0
         """The number of times in a row that something was missing."""
 
     def sources(self) -> Iterable[Source]:
         return (
-            mapped(CUSTOM_RESOURCE_DEFINITION, lambda _: (ALL,), changed=_matters),
-            mapped(API_SERVICE, lambda _: (ALL,), changed=_matters),
+            mapped(CUSTOM_RESOURCE_DEFINITION, self._keys_of, changed=_matters),
+            mapped(API_SERVICE, self._keys_of, changed=_matters),
         )
+
+    def _keys_of(self, obj: Object) -> list[ObjectKey]:
+        """The group of another server is read from aggregated discovery, which responds while that server is down."""
+        group = obj["spec"].get("group")
+        is_local = group and not obj["spec"].get("service")
+        return [ObjectKey(BY_GROUP, group) if is_local and self.context.kinds.is_ready else ALL]
 
     async def run(self) -> None:
         self.queue.add(ALL)
         await super().run()
 
     async def reconcile(self, key: ObjectKey) -> float | None:
+        if key != ALL:
+            known = self._definitions.by_index(BY_GROUP, key.name)
+            if not await self.context.kinds.refresh_group(key.name) or self._is_any_missing(known):
+                self.queue.add(ALL)
+            return None
         await self.context.kinds.refresh()
-        definitions = self.context.informer(CUSTOM_RESOURCE_DEFINITION).list()
         # An established CRD may appear in discovery a moment after its own status says so (or never, when an API
         # server behind ours serves its group). A server that did not respond delays the deletion of every namespace.
-        missing = any(condition_is(d, "Established") and not self._is_served(d) for d in definitions)
+        missing = self._is_any_missing(self._definitions.list())
         self._incomplete = self._incomplete + 1 if missing or self.context.kinds.failed else 0
         return RETRY.delay_s(self._incomplete) if self._incomplete else None
+
+    def _is_any_missing(self, definitions: Iterable[Object]) -> bool:
+        established = (each for each in definitions if condition_is(each, "Established") and not is_deleting(each))
+        return not all(map(self._is_served, established))
 
     def _is_served(self, definition: Object) -> bool:
         spec = definition["spec"]

@@ -13,7 +13,7 @@ from kajitori.api.registry import BUILTIN, GATED, Registry
 from kajitori.api.resource import Resource
 from kajitori.api.served import served
 from kajitori.client.cache import Cache
-from kajitori.client.discovery import discover
+from kajitori.client.discovery import discover, discover_group
 from kajitori.client.informer import Handler, Informer, call_handlers
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock, within
@@ -41,6 +41,8 @@ class Kinds:
         self._informer = informer
         self._cache = cache
         self._builtin = Registry(map(served, (*BUILTIN, *GATED)))
+        self._by_group: dict[str, list[Resource]] = {}
+        """The served resources, and those still followed while the discovery of their group fails."""
         self._by_kind: dict[tuple[str, str], Resource] = {}
         self._by_group_kind: dict[tuple[str, str], Resource] = {}
         self._watched: dict[tuple[str, str], tuple[Resource, Informer, Callable[[], None]]] = {}
@@ -53,6 +55,10 @@ class Kinds:
 
     def __iter__(self) -> Iterator[Resource]:
         return iter([resource for resource, _, _ in self._watched.values()])
+
+    @property
+    def is_ready(self) -> bool:
+        return self._ready.is_set()
 
     async def ready(self) -> None:
         """Wait until discovery has been read once, and every kind that can be listed has been."""
@@ -89,22 +95,49 @@ class Kinds:
         """
         discovery = await discover(self._client)
         self.failed = discovery.failed
-        found = [self._builtin.by_path(each.group, each.version, each.plural) or each for each in discovery.resources]
-        self._by_kind = {(resource.api_version, resource.kind): resource for resource in found}
-        self._by_group_kind = {(resource.group, resource.kind): resource for resource in reversed(found)}
-        wanted: dict[tuple[str, str], Resource] = {}
-        for resource in found:
-            if set(resource.verbs) >= _NEEDED and (resource.group, resource.plural) not in _IGNORED:
-                wanted.setdefault((resource.group, resource.plural), resource)
-        for identity in [i for i in self._watched if i not in wanted and not self._is_failed(i[0])]:
-            self._forget(identity)
-        for identity, resource in wanted.items():
-            if identity not in self._watched:
-                self._follow(identity, resource)
+        groups: dict[str, list[Resource]] = {group: [] for group in self._by_group}
+        for resource in discovery.resources:
+            groups.setdefault(resource.group, []).append(resource)
+        for group, resources in groups.items():
+            self._replace_group(group, resources)
         await self._replay()
         if not self._ready.is_set():
             await self._listed()
             self._ready.set()
+
+    async def refresh_group(self, group: str) -> bool:
+        """Like `refresh`, at the cost of one group. False if the group is incomplete, and `refresh` must decide."""
+        discovery = await discover_group(self._client, group)
+        if discovery.failed or self._is_failed(group):
+            return False
+        self._replace_group(group, discovery.resources)
+        await self._replay()
+        return True
+
+    def _replace_group(self, group: str, discovered: list[Resource]) -> None:
+        before = self._by_group.pop(group, [])
+        for resource in before:
+            self._by_kind.pop((resource.api_version, resource.kind), None)
+            self._by_group_kind.pop((group, resource.kind), None)
+        found = [self._builtin.by_path(group, each.version, each.plural) or each for each in discovered]
+        wanted: dict[tuple[str, str], Resource] = {}
+        for resource in found:
+            self._by_kind[resource.api_version, resource.kind] = resource
+            self._by_group_kind.setdefault((group, resource.kind), resource)
+            if set(resource.verbs) >= _NEEDED and (group, resource.plural) not in _IGNORED:
+                wanted.setdefault((group, resource.plural), resource)
+        for plural in dict.fromkeys(resource.plural for resource in before):
+            if (group, plural) not in self._watched or (group, plural) in wanted:
+                continue
+            if self._is_failed(group):
+                found.append(self._watched[group, plural][0])
+            else:
+                self._forget((group, plural))
+        if found:
+            self._by_group[group] = found
+        for identity, resource in wanted.items():
+            if identity not in self._watched:
+                self._follow(identity, resource)
 
     async def _replay(self) -> None:
         """The smallest kinds go first, so that most owners are known before their dependents."""

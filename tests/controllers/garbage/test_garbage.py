@@ -191,7 +191,9 @@ def test_custom_resources_are_owners_and_dependents_too(loops: Any) -> None:
     async def scenario() -> None:
         await loops.settle()
         loops.api.kinds.append(WIDGET)
-        loops.api.put(CUSTOM_RESOURCE_DEFINITION, {"metadata": {"name": "widgets.example.com"}})
+        loops.api.put(
+            CUSTOM_RESOURCE_DEFINITION, {"metadata": {"name": "widgets.example.com"}, "spec": {"group": "example.com"}}
+        )
         await loops.settle(3)
         loops.api.put(WIDGET, make("w"))
         loops.api.put(SECRET, make("of-widget", owner("w", "Widget")))

@@ -67,13 +67,15 @@ class Aggregation:
             "aggregator_unavailable_apiservice_total", "APIServices that became unavailable.", "name reason"
         )
         self._work = asyncio.Event()
+        self._changed_groups: set[str] | None = None
+        """None stands for all groups, also in a process that registers nothing."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._running = False
         self.handlers: dict[GroupVersion, Handler] = {}
         self._stop_looking: list[Callable[[], None]] = []
         self._unsubscribe = [
             objects.subscribe(API_SERVICE, self._service_changed),
-            objects.subscribe(CUSTOM_RESOURCE_DEFINITION, lambda event, obj: self._work.set()),
+            objects.subscribe(CUSTOM_RESOURCE_DEFINITION, lambda _, crd: self._queue_group(crd)),
         ]
 
     def stop(self) -> None:
@@ -134,15 +136,30 @@ class Aggregation:
                 if not started:
                     await self._do([*plan(built_in(self._own), self._services, ON_START), *retired(self._services)])
                     started = True
-                definitions = self._objects.cached_list(CUSTOM_RESOURCE_DEFINITION)
-                await self._do(plan(of_definitions(definitions), self._services, ALWAYS))
-                await self._mark_local_available()
+                await self._sync_changed_groups()
             except (StatusError, StorageError) as error:
                 log.warning("APIServices: %s; retrying", error)
+                self._changed_groups = None
                 await self._clock.sleep(_RETRY_S)
                 continue
             await self._work.wait()
             self._work.clear()
+
+    def _queue_group(self, obj: Object) -> None:
+        if self._changed_groups is not None:
+            self._changed_groups.add(obj["spec"].get("group", ""))
+        self._work.set()
+
+    async def _sync_changed_groups(self) -> None:
+        groups, self._changed_groups = self._changed_groups, set()
+
+        def is_changed(obj: Object) -> bool:
+            return groups is None or obj["spec"].get("group", "") in groups
+
+        definitions = filter(is_changed, self._objects.cached_list(CUSTOM_RESOURCE_DEFINITION))
+        services = {name: service for name, service in self._services.items() if is_changed(service)}
+        await self._do(plan(of_definitions(definitions), services, ALWAYS))
+        await self._mark_local_available(services)
 
     async def _do(self, steps: Iterable[Step]) -> None:
         await asyncio.gather(*(self._step(step) for step in steps))
@@ -160,9 +177,10 @@ class Aggregation:
             else:
                 await self._objects.update(API_SERVICE, name, "", lambda found: {**found, "spec": service["spec"]})
 
-    async def _mark_local_available(self) -> None:
-        for name, service in list(self._services.items()):
-            if service["spec"].get("service") is None and not _has_condition(service, LOCAL):
+    async def _mark_local_available(self, names: Iterable[str]) -> None:
+        for name in names:
+            service = self._services.get(name)
+            if service and service["spec"].get("service") is None and not _has_condition(service, LOCAL):
                 await self._write(name, LOCAL)
 
     async def _write(self, name: str, condition: Object) -> None:
@@ -199,7 +217,7 @@ class Aggregation:
             elif before.spec != service["spec"]:
                 before.spec = service["spec"]
                 before.poke()
-        self._work.set()
+        self._queue_group(service)
 
     def _note_loss(self, name: str, service: Object) -> None:
         known = self._services.get(name)

@@ -41,8 +41,10 @@ class _Known:
     kinds: int
     others: Mapping[tuple[str, str], Object]
     services: int
-    groups: dict[str, list[str]]
-    resources: dict[tuple[str, str], list[Resource]]
+    resources: dict[str, dict[str, list[Resource]]]
+    """By group and version. The versions of other servers may have none."""
+    groups: dict[str, list[str]] | None = None
+    """Sorted on first use."""
     responses: BoundedCache[tuple[str, Accepted], tuple[str, bytes]] = field(
         default_factory=lambda: BoundedCache(_RESPONSES_MAX)
     )
@@ -65,28 +67,27 @@ class Discovery:
     def groups(self) -> dict[str, list[str]]:
         """Versions by group, the preferred first. The core group "" is one of them. The order matters: kubectl takes
         the first group that knows a short name."""
-        return self._known().groups
+        known = self._known()
+        if known.groups is None:
+            found = known.resources
+            ordered = sorted(found, key=lambda group: (-max(self.priority(group, v)[0] for v in found[group]), group))
+            known.groups = {group: self._versions(group) for group in ordered}
+        return known.groups
 
     def _known(self) -> _Known:
         kinds, others, services = self._registry.changes, self.others(), self.changes()
         last = self._last
         if last is None or (last.kinds, last.services) != (kinds, services) or not _same(last.others, others):
-            resources: dict[tuple[str, str], list[Resource]] = {}
+            resources: dict[str, dict[str, list[Resource]]] = {}
             for resource in self._registry:
-                resources.setdefault((resource.group, resource.version), []).append(resource)
-            groups = self._ordered_groups([*resources, *others])
-            last = self._last = _Known(kinds, others, services, groups, resources)
+                resources.setdefault(resource.group, {}).setdefault(resource.version, []).append(resource)
+            for group, version in others:
+                resources.setdefault(group, {}).setdefault(version, [])
+            last = self._last = _Known(kinds, others, services, resources)
         return last
 
-    def _ordered_groups(self, versions: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
-        found: dict[str, dict[str, None]] = {}
-        for group, version in versions:
-            found.setdefault(group, {})[version] = None
-        ordered: dict[str, list[str]] = {}
-        for group in sorted(found, key=lambda group: (-max(self.priority(group, v)[0] for v in found[group]), group)):
-            rank = partial(self._rank, group)
-            ordered[group] = sorted(found[group], key=rank, reverse=True)
-        return ordered
+    def _versions(self, group: str) -> list[str]:
+        return sorted(self._known().resources.get(group, ()), key=partial(self._rank, group), reverse=True)
 
     def paths(self) -> Iterator[str]:
         for group, versions in self.groups().items():
@@ -98,7 +99,7 @@ class Discovery:
         return self.priority(group, version)[1], version_rank(version)
 
     def _resources(self, group: str, version: str) -> list[Resource]:
-        return self._known().resources.get((group, version), [])
+        return self._known().resources.get(group, {}).get(version, [])
 
     # The documents
 
@@ -110,8 +111,8 @@ class Discovery:
         }
 
     def group(self, group: str) -> Object | None:
-        versions = self.groups().get(group)
-        if versions is None or not group:
+        versions = self._versions(group)
+        if not versions or not group:
             return None
         listed = [{"groupVersion": f"{group}/{version}", "version": version} for version in versions]
         return {
