@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.objects.machines import MACHINE_IP
+from kajitori.api.objects.machines import MACHINE_IP, SIMULATED
 from kajitori.network.family import IPV6
 from kajitori.network.kernel.links import Link
 from kajitori.network.layout import ClusterNetwork
@@ -160,3 +160,10 @@ def test_the_tunnels_entries_are_those_of_the_present_machines() -> None:
 def test_node_cannot_attract_traffic_by_claiming_other_ranges() -> None:
     claims = [node("web", "0.0.0.0/0", "10.89.0.1", "192.0.2.12"), node("node-9", "", "10.89.0.1", "192.0.2.12")]
     assert not [ranges for ranges in other_machines(claims, "near", JOINED).values() if ranges]
+
+
+def test_simulated_nodes_are_on_no_machine() -> None:
+    simulated = node("simulated-1", "10.244.9.0/24", "198.51.100.9", "198.51.100.9")
+    simulated["metadata"]["labels"] = {SIMULATED: "true"}
+    assert not other_machines([simulated], "node-1", FIRST)
+    assert not trusted_machines([simulated], "node-1", FIRST)

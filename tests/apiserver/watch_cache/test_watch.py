@@ -9,7 +9,7 @@ import orjson
 import pytest
 
 from kajitori.api.errors import Expired, StatusError, Timeout
-from kajitori.api.kinds.core import CONFIG_MAP, POD
+from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, POD, SECRET
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.requests.query import Query
@@ -184,6 +184,24 @@ def test_revision_before_the_history_returns_410(in_cluster, monkeypatch):
         assert status["message"].startswith(f"too old resource version: {since} (")
         with pytest.raises(Expired):
             await anext(plane.client.watch(CONFIG_MAP, "default", resource_version=since))
+
+    in_cluster(scenario)
+
+
+def test_kinds_share_the_history_and_the_largest_gives_way(in_cluster, monkeypatch):
+    monkeypatch.setattr(MemoryBudget, "history_max", 50_000)
+
+    async def scenario(plane):
+        cache, began = plane.server.cache, int(await now(plane))
+        await plane.client.create(NAMESPACE, {"metadata": {"name": "quiet"}})
+        for index in range(8):
+            large = {"metadata": {"name": f"c{index}"}, "data": {"large": "x" * 10_000}}
+            await plane.client.create((CONFIG_MAP, SECRET)[index % 2], large, "default")
+        await plane.settle()
+        assert (
+            40_000 < sum(kind.history_bytes for kind in cache.kinds()) == plane.server.backend.budget.history < 50_000
+        )
+        assert len(cache.kind(NAMESPACE).since(began)) == 1
 
     in_cluster(scenario)
 

@@ -292,6 +292,17 @@ def test_clock_set_back_delays_no_restart():
     scenario(steps)
 
 
+def test_active_deadline_counts_a_suspend():
+    async def steps(node):
+        await node.create(pod_object(activeDeadlineSeconds=7200))
+        for reason in (None, "DeadlineExceeded"):
+            node.clock.step_wall_clock(4000)
+            await node.advance(60)
+            assert (await node.pod())["status"].get("reason") == reason
+
+    scenario(steps)
+
+
 class LateServices:
     """A client whose lists of Services take a minute."""
 
