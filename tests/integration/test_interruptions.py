@@ -26,7 +26,6 @@ from kajitori.cluster.backup.save import back_up
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.datadir.restore_commit import recover
-from kajitori.cluster.etcd.move import RESTORED_SKIP
 from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot_volume
 from kajitori.kit.mounts import current_mounts_under, remove_tree, unmount
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
@@ -34,7 +33,7 @@ from kajitori.kubelet.volumes import tree_copy
 from kajitori.kubelet.volumes.disk_image import create_image, mount_image
 from kajitori.storage.interface import Put
 from kajitori.storage.sqlite import SqliteStorage
-from kajitori.storage.sqlite_file import open_reader, read_meta
+from kajitori.storage.sqlite_file import RESTORED_SKIP, open_reader, read_meta
 from tests.support.interruptions import ISOLATED, Machine
 
 WITHOUT_ONLINE_EXPANSION = ("setpriv", "--bounding-set", "-sys_resource")

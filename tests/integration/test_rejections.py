@@ -145,7 +145,15 @@ def test_foreign_directories_are_left_alone(plane: ControlPlane) -> None:
 
 
 @pytest.mark.parametrize(
-    ("file", "content"), [("cluster.json", "{"), ("pki/ca.crt", "x"), ("pki/sa.key", "x"), ("pki/ca.key", None)]
+    ("file", "content"),
+    [
+        ("store.db", ""),
+        ("cluster.json", None),
+        ("cluster.json", "{"),
+        ("pki/ca.crt", "x"),
+        ("pki/sa.key", "x"),
+        ("pki/ca.key", None),
+    ],
 )
 def test_a_broken_file_is_named_and_purge_still_works(plane: ControlPlane, file: str, content: str | None) -> None:
     plane.start()

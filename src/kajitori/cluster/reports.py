@@ -16,6 +16,17 @@ class ComponentStatus:
 
 
 @dataclass(frozen=True, slots=True)
+class BackupStatus:
+    """The scheduled backups. `file` and `time` (in seconds since the epoch) are those of the last one, if there is one.
+    `error` is that of a later attempt."""
+
+    interval_hours: int
+    file: str
+    time: float | None
+    error: str
+
+
+@dataclass(frozen=True, slots=True)
 class ClusterStatus:
     """`api`, `disk` and each node are "ok" or "Ready", or describe the fault."""
 
@@ -36,12 +47,16 @@ class ClusterStatus:
     kubernetes_version: str = ""
     feature_gates: dict[str, bool] = field(default_factory=dict)
     """The gates that differ from their default."""
+    backup: BackupStatus | None = None
+    """None on a machine that has nothing to back up."""
+    data: str = "ok"
+    """Otherwise, what the data directory has lost."""
 
     @property
     def healthy(self) -> bool:
         return (
             self.running
-            and all(state == "ok" for state in (self.api, self.disk, *self.members.values()))
+            and all(state == "ok" for state in (self.api, self.disk, self.data, *self.members.values()))
             and not self.clocks
             and all(component.running for component in self.parts)
             and all(state == "Ready" for state in self.nodes.values())

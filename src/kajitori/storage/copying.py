@@ -14,7 +14,7 @@ from kajitori.storage.etcd import EtcdStorage, offset_key
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.interface import CannotOpen, Record, Revision, Storage
 from kajitori.storage.sqlite_check import fault
-from kajitori.storage.sqlite_file import checksum, open_reader, open_writer, read_meta, unavailable
+from kajitori.storage.sqlite_file import checksum, empty_log, open_reader, open_writer, set_revision, unavailable
 from kajitori.storage.sqlite_reader import record_of
 
 PAGE = 1_000
@@ -68,8 +68,8 @@ async def copy_to_sqlite(source: Storage, path: Path) -> int:
                     )
                     connection.executemany("INSERT INTO current VALUES (?, ?)", ((r.key, at) for at, r in rows))
                     count += len(page)
-                connection.execute(_META, (revision + count,))
-            _empty_log(connection)
+                set_revision(connection, revision + count)
+            empty_log(connection)
         finally:
             connection.close()
     return count
@@ -89,25 +89,8 @@ def verify_records(path: Path) -> str:
     return ""
 
 
-def skip_revisions(path: Path, count: int, at_least: Revision) -> None:
-    """Verify a SQLite file and move its revision ahead. Earlier ones count as compacted. Raises StorageError."""
-    connection = open_writer(path)
-    try:
-        with unavailable(path):
-            connection.execute(_META, (max(read_meta(connection)["revision"] + count, at_least),))
-            _empty_log(connection)
-    finally:
-        connection.close()
-
-
-def _empty_log(connection: apsw.Connection) -> None:
-    """The file is moved without its write-ahead log. Closing it also empties the log, but ignores a full disk."""
-    connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_TRUNCATE)
-
-
 _HISTORY = "INSERT INTO history (revision, key, created, previous, value, checksum) VALUES (?, ?, ?, 0, ?, ?)"
 _CURRENT = "SELECT current.key, value, created, revision, {} FROM current LEFT JOIN history USING (revision)"
-_META = "UPDATE meta SET value = ? WHERE name IN ('revision', 'oldest')"
 
 
 async def _pages(source: Storage, revision: Revision) -> AsyncIterator[tuple[Record, ...]]:

@@ -54,7 +54,7 @@ logger = logging.getLogger(__name__)
 class SqliteStorage:
     """Implements `kajitori.storage.interface.Storage`. Belongs to the event loop that opened it."""
 
-    def __init__(self, path: Path, history_revisions: int) -> None:
+    def __init__(self, path: Path, history_revisions: int, mark: Path | None = None) -> None:
         self._path = path
         self._loop = asyncio.get_running_loop()
         self._lock = FileLock(path)
@@ -71,7 +71,7 @@ class SqliteStorage:
             self._lock.release()
             raise
         self._reading = ThreadPoolExecutor(1, thread_name_prefix="store-reader")
-        self._writer = Writer(path, writer, self._publish, history_revisions, checkpoints)
+        self._writer = Writer(path, writer, self._publish, history_revisions, checkpoints, mark)
         self._log = EventLog(self._writer.newest, self._older)
         self._slots = asyncio.Semaphore(PENDING_MAX)
         self._pending: deque[asyncio.Future[Revision]] = deque()
@@ -86,9 +86,12 @@ class SqliteStorage:
             self._checking = self._loop.create_task(self._check_in_background(check), name="check of the store's file")
 
     @classmethod
-    async def open(cls, path: Path, *, history_revisions: int = HISTORY_REVISIONS) -> "SqliteStorage":
-        """Raises CannotOpen: in use by another process, of another format, damaged, not writable."""
-        return cls(path, history_revisions)
+    async def open(
+        cls, path: Path, *, history_revisions: int = HISTORY_REVISIONS, mark: Path | None = None
+    ) -> "SqliteStorage":
+        """Commits advance the `revision_mark` in the file `mark`. Raises CannotOpen: in use by another process, of
+        another format, damaged, not writable."""
+        return cls(path, history_revisions, mark)
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
         if at not in (LATEST, self._log.newest):
@@ -155,7 +158,7 @@ class SqliteStorage:
         return _size_bytes(self._path)
 
     async def close(self) -> None:
-        """Finish the requests made so far, then release the file."""
+        """Finish the requests made so far, move the write-ahead log into the file, and release it."""
         if self._ended:
             return
         self._ended = True
@@ -164,13 +167,13 @@ class SqliteStorage:
         if self._check is not None and self._checking is not None:
             self._check.interrupt()
             await self._checking
+        await self._loop.run_in_executor(self._reading, self._reader.close)
+        self._reading.shutdown(wait=False)
         stopped = self._submit(Stop())
         if self._writer.ident is None:
             self._hand_over()
             self._writer.start()
         await stopped
-        await self._loop.run_in_executor(self._reading, self._reader.close)
-        self._reading.shutdown(wait=False)
         self._lock.release()
 
     async def _check_in_background(self, check: BackgroundCheck) -> None:

@@ -50,12 +50,14 @@ class Checkpoints:
             _checkpoint(self._beside)
 
     def close(self) -> None:
-        """Waits for the other thread. The writer's connection stays open; its owner must close it last."""
+        """Copies the whole log, which SQLite omits at the end if another program has the file open. The writer's
+        connection stays open; its owner must close it last."""
         self._thread.shutdown()
+        _checkpoint(self._writer, apsw.SQLITE_CHECKPOINT_TRUNCATE)
         self._writer.set_wal_hook(None)
         self._beside.close()
 
 
-def _checkpoint(connection: apsw.Connection) -> None:
+def _checkpoint(connection: apsw.Connection, mode: int = apsw.SQLITE_CHECKPOINT_PASSIVE) -> None:
     with suppress(apsw.Error):
-        connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_PASSIVE)
+        connection.wal_checkpoint(mode=mode)

@@ -9,7 +9,7 @@ newest revision, and the oldest one that can be read.
 import os
 import zlib
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import IO, Any
 
@@ -20,6 +20,8 @@ from kajitori.storage.interface import FIRST, CannotOpen, Key, OutcomeUnknown, R
 from kajitori.storage.sqlite_check import fault
 
 FORMAT = 1
+RESTORED_SKIP: Revision = 1_000_000_000
+"""A restored cluster continues above all revisions that clients may know from after the backup (as etcd recommends)."""
 
 _SCHEMA = f"""
 CREATE TABLE meta (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;
@@ -110,6 +112,32 @@ def open_beside(path: Path) -> apsw.Connection:
 
 def open_reader(path: Path) -> apsw.Connection:
     return _connect(path, apsw.SQLITE_OPEN_READONLY)
+
+
+def stored_revision(path: Path) -> Revision | None:
+    """The newest revision, read without changing the file; None if it is missing or has no tables. Raises
+    apsw.Error."""
+    if not path.exists() or not path.stat().st_size:  # SQLite would delete the write-ahead log of an empty file
+        return None
+    with closing(open_reader(path)) as connection:
+        return read_meta(connection).get("revision") if _tables(connection) else None
+
+
+def skip_revisions(path: Path, count: int, at_least: Revision) -> None:
+    """Verify a SQLite file and move its revision ahead. Raises StorageError."""
+    with unavailable(path), closing(open_writer(path)) as connection:
+        set_revision(connection, max(read_meta(connection)["revision"] + count, at_least))
+        empty_log(connection)
+
+
+def set_revision(connection: apsw.Connection, revision: Revision) -> None:
+    """Earlier ones count as compacted."""
+    connection.execute("UPDATE meta SET value = ? WHERE name IN ('revision', 'oldest')", (revision,))
+
+
+def empty_log(connection: apsw.Connection) -> None:
+    """For a file that is moved without its write-ahead log. Closing also empties the log, but ignores a full disk."""
+    connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_TRUNCATE)
 
 
 def _connect(path: Path, flags: int) -> apsw.Connection:

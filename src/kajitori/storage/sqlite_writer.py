@@ -36,6 +36,7 @@ from kajitori.storage.interface import (
     StorageError,
     Unavailable,
 )
+from kajitori.storage.revision_mark import advance_mark
 from kajitori.storage.sqlite_checkpoint import Checkpoints
 from kajitori.storage.sqlite_compaction import STEP_REVISIONS, Compaction
 from kajitori.storage.sqlite_file import read_meta, unavailable
@@ -51,6 +52,8 @@ WRITES_PER_STEP = STEP_REVISIONS // 2
 QUIET_S = 0.02
 # After this long without a write, the page cache is not worth its 2 MB: the kernel has the same pages.
 IDLE_S = 1.0
+# While writes are waiting, the revision mark may fall this far behind.
+UNMARKED_MAX = 1_000
 
 
 @dataclass(slots=True)
@@ -91,8 +94,9 @@ class Writer(threading.Thread):
         publish: Publish,
         history_revisions: int,
         checkpoints: Checkpoints | None = None,
+        mark: Path | None = None,
     ) -> None:
-        """Without `checkpoints` SQLite makes its own, which block the writes."""
+        """Without `checkpoints` SQLite makes its own, which block the writes. `mark` is a `revision_mark`."""
         super().__init__(name="store-writer", daemon=True)
         self._path = path
         self._connection = connection
@@ -104,6 +108,8 @@ class Writer(threading.Thread):
         self._compaction_failed = False
         self._written = 0
         self.newest: Revision = read_meta(connection)["revision"]
+        self._mark = mark
+        self._marked = self.newest
 
     def submit(self, request: Request) -> None:
         self._queue.put(request)
@@ -118,6 +124,7 @@ class Writer(threading.Thread):
             rest = group[len(commits) :]
             if commits:
                 self._publish(self._commit(commits))
+            self._advance_mark(0 if rest or self._queue.empty() else UNMARKED_MAX)
             for request in rest:
                 if isinstance(request, Compact):
                     self._publish([self._compact(request.before)])
@@ -130,6 +137,11 @@ class Writer(threading.Thread):
             if self._checkpoints is not None:
                 self._checkpoints.after_commit()
             self._compact_step(len(commits), quiet=not group)
+
+    def _advance_mark(self, lag_max: int) -> None:
+        if self._mark is not None and self.newest - self._marked > lag_max:
+            advance_mark(self._mark, self.newest)
+            self._marked = self.newest
 
     def _close(self) -> None:
         if self._checkpoints is not None:

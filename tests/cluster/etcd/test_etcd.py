@@ -27,6 +27,7 @@ from kajitori.cluster.etcd.process import command, read_record
 from kajitori.cluster.etcd.versions import reject_incompatible
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.kit.errors import CommandError
+from kajitori.kit.files import replace_file
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import Calls
@@ -74,7 +75,7 @@ def test_members_of_another_cluster_with_the_same_keys_stay_apart(layout: Layout
 def test_member_with_a_lost_disk_does_not_start_an_empty_cluster(layout: Layout) -> None:
     with pytest.raises(CommandError, match="store rejoin"):
         command(layout, ALONE)
-    (layout.etcd.data / "member").mkdir(parents=True)
+    replace_file(layout.etcd.data / "member" / "wal" / "0.wal", b"entries")
     assert command(layout, ALONE)
 
 
@@ -113,7 +114,7 @@ def test_server_without_a_quorum_does_not_continue_alone(layout: Layout, monkeyp
 
     monkeypatch.setattr(membership, "cluster_at", at)
     monkeypatch.setattr(membership, "brief_member", alone)
-    (layout.etcd.data / "member").mkdir(parents=True)
+    replace_file(layout.etcd.data / "member" / "wal" / "0.wal", b"entries")
     remember_members(layout, tuple(faults))
     with pytest.raises(CommandError, match=r"\(192\.0\.2\.8:2379\).*store rejoin"):
         asyncio.run(membership.go_on_alone(layout, ALONE, SystemClock()))
@@ -295,7 +296,7 @@ def test_removed_member_does_not_start(layout: Layout, monkeypatch: pytest.Monke
         yield Cluster()
 
     monkeypatch.setattr("kajitori.cluster.etcd.cluster.cluster_at", at)
-    (layout.etcd.data / "member").mkdir(parents=True)
+    replace_file(layout.etcd.data / "member" / "wal" / "0.wal", b"entries")
     write_servers(layout.servers, ["192.0.2.7:6443"])
     remember_members(layout, [] if is_restored else ["192.0.2.7:2379"])
     asyncio.run(reject_superseded(layout, ALONE, SystemClock()))

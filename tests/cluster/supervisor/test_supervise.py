@@ -199,7 +199,7 @@ def test_failure_to_write_the_state_stops_nothing(tmp_path: Path, monkeypatch: p
     """The cause may be a full disk; here a file is in the folder's place. The state is saved once that is repaired."""
 
     async def scenario() -> None:
-        monkeypatch.setattr(supervise, "NOTE_AGAIN_S", 0.01)
+        monkeypatch.setattr("kajitori.cluster.host.processes.SAVE_AGAIN_S", 0.01)
         harness = _Harness(tmp_path, monkeypatch, {"a": READY})
         harness.layout.state("a").parent.write_text("")
         running = asyncio.ensure_future(harness.supervisor.run())

@@ -135,7 +135,7 @@ def ensure_ca(directory: Path, name: str, common_name: str, now_s: float) -> Pai
     found = read_pair(stem)
     if found is None:
         if _with_suffix(stem, ".crt").exists() or _with_suffix(stem, ".key").exists():
-            raise PkiError(f"{stem}.crt or {stem}.key is missing: restore it, or remove both to create a new cluster")
+            raise PkiError(f"{stem}.crt or {stem}.key is missing: restore it from a backup")
         found = create_ca(common_name, now_s)
         write_pair(stem, found)
         return found
@@ -147,7 +147,7 @@ def ensure_ca(directory: Path, name: str, common_name: str, now_s: float) -> Pai
         clock = datetime.fromtimestamp(int(now_s), UTC)
         raise PkiError(
             f"{stem}.crt has expired on {end:%Y-%m-%d}, and the current time is {clock:%Y-%m-%d}: set the clock "
-            f"if that is wrong, or remove {directory} to create a new cluster"
+            f"if that is wrong, or remove {directory} and use `up --accept-data-loss` for new keys"
         )
     return found
 

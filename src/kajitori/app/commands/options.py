@@ -19,6 +19,7 @@ class UpOptions:
     """Whether systemd starts the cluster at boot; None leaves that unchanged."""
     secure_defaults: bool | None = None
     """Whether the cluster gets the secure defaults; None: only if it is new."""
+    accept_data_loss: bool = False
     name: str = ""
     """The value of --name, for which `data_dir` stands."""
     source: str | None = None

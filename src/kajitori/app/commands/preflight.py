@@ -8,6 +8,7 @@ from kajitori.app.settings.features import checked_features
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
 from kajitori.app.wiring.ports import claims, reject_taken_ports
 from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.backups import check_backup_dir
 from kajitori.cluster.datadir.cluster_network import cluster_network, reject_missing_family, reject_wrong_network
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, reject_taken_host
@@ -34,6 +35,8 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
     """Check the options and the files that they name."""
     before = stored_record(layout) or ClusterRecord()
     check_processes(record)
+    if record.backup_dir != before.backup_dir:  # a disk that is missing later must not stop the cluster
+        check_backup_dir(record)
     features = checked_features(stored_record(layout) if data_dir.has_run(layout) else None, record)
     if record.scheduler_config:
         from kajitori.app.settings.scheduler import check_configuration

@@ -15,6 +15,7 @@ from kajitori.app.commands.up import up
 from kajitori.app.wiring.version_skew import reject_skew
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, supervisor_of
+from kajitori.cluster.datadir.lost_state import reject_lost_state
 from kajitori.cluster.datadir.record import require_record
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
@@ -32,6 +33,7 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
             "it from there"
         )
     # A check that fails after the stop would leave the machine down.
+    reject_lost_state(layout, record)
     check_settings(layout, record)
     check_host(layout, record)
     reject_skew(layout, record)

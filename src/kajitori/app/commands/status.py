@@ -1,6 +1,7 @@
 """`kajitori status` shows what runs, where, since when, and whether it is healthy."""
 
 import asyncio
+from contextlib import suppress
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
@@ -10,14 +11,17 @@ from kajitori.app.settings.features import features_of
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
+from kajitori.cluster.datadir.backups import can_back_up, last_backup
 from kajitori.cluster.datadir.data_dir import full_disk
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
-from kajitori.cluster.datadir.record import SWITCH_PORT, require_record
+from kajitori.cluster.datadir.lost_state import reject_lost_state
+from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, require_record
 from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
-from kajitori.cluster.reports import ClusterStatus, ComponentStatus
+from kajitori.cluster.reports import BackupStatus, ClusterStatus, ComponentStatus
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.errors import CommandError
 
 RESPONSE_LIMIT_S = 5.0
 
@@ -57,7 +61,24 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         record.https_port,
         features.release,
         {name: name in features.enabled_gates() for name in sorted(features.switched)},
+        backup=_backup_status(layout, record) if can_back_up(record) else None,
+        data=_data_status(layout, record),
     )
+
+
+def _backup_status(layout: Layout, record: ClusterRecord) -> BackupStatus:
+    last, error = last_backup(layout, record), ""
+    with suppress(OSError):
+        error = layout.backup_failure.read_text()
+    return BackupStatus(record.backup_interval, str(last.path) if last else "", last.time_s if last else None, error)
+
+
+def _data_status(layout: Layout, record: ClusterRecord) -> str:
+    try:
+        reject_lost_state(layout, record)
+    except (CommandError, OSError) as error:
+        return str(error)
+    return "ok"
 
 
 def _component_status(layout: Layout, name: str) -> ComponentStatus:

@@ -21,9 +21,10 @@ from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir
 from kajitori.cluster.datadir.locks import hold_start, is_running
+from kajitori.cluster.datadir.lost_state import begin_first_start, has_served, reject_lost_state
 from kajitori.cluster.datadir.network_options import checked_domain
 from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
-from kajitori.cluster.datadir.record import ETCD, ClusterRecord, Role, require_record, write_record
+from kajitori.cluster.datadir.record import ETCD, ClusterRecord, Role, read_record, require_record, write_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.etcd.member import member_address, member_name, peer_url, permit_birth
 from kajitori.cluster.host.linux_features import require_linux
@@ -86,10 +87,16 @@ def _up(layout: Layout, options: UpOptions, *, in_place: bool) -> None:
 
         change_nodes(layout, before, record)
         return
+    if not options.accept_data_loss and data_dir.entries(layout) and data_dir.is_ours(layout):
+        reject_lost_state(layout, read_record(layout))
     with _reserving_ports(layout), ThreadPoolExecutor(1) as beside:  # the checks mostly wait for other programs
         record = _as_one_of_several(layout, record, options)
         admin_key = beside.submit(new_person_key).result if before is None else new_person_key
         _check(layout, record)
+        if options.accept_data_loss and record.role.is_server and has_served(layout):
+            from kajitori.cluster.backup.data_loss import accept_data_loss
+
+            accept_data_loss(layout, before or record)
         record = _prepare(layout, before, record, admin_key, secure_defaults=options.secure_defaults)
     start(layout, record, detach=options.detach, wait=options.wait, service=bool(options.service), in_place=in_place)
 
@@ -162,6 +169,8 @@ def _prepare(
     record = still_readable(layout, before or record, record)
     data_dir.make(layout, with_runtime=bool(record.nodes))
     try:
+        if record.role is Role.FIRST_SERVER and not has_served(layout):
+            begin_first_start(layout)
         if (before is None) if secure_defaults is None else secure_defaults:
             record = secured(layout, record)
         if record.store == ETCD and before is None:

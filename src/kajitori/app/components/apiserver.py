@@ -22,6 +22,7 @@ from kajitori.apiserver.server import ApiServer
 from kajitori.apiserver.worker_group import is_leading
 from kajitori.app.components.apiserver_links import WorkerLinks
 from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
+from kajitori.app.components.datastore import keep_mark, open_sqlite
 from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.reloads import Reloads
 from kajitori.app.components.server_address import place_of
@@ -38,6 +39,7 @@ from kajitori.cluster.datadir.addresses import reached_at
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.lost_state import check_revision, reject_lost_keys
 from kajitori.cluster.datadir.record import ETCD, MASTERS, ClusterRecord, require_record
 from kajitori.cluster.etcd.member import store_url
 from kajitori.cluster.host.processes import is_component, process_end, read_state
@@ -62,20 +64,23 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
     layout = Layout(options.data_dir)
     record = require_record(layout)
     arguments = options_of(layout, record.apiserver, options.apiserver)
+    reject_lost_keys(layout, record)
     upgrade_audit_policy(layout)
     clock = SystemClock()
     began_s, settings = clock.now(), read_settings(arguments, record.cluster_domain)
     where, maintenance, links = _where(layout, record, options), None, None
     try:
         if (worker := this_worker()) is None:
-            storage = used = await open_storage(where, clock)
+            storage = used = await (
+                open_sqlite(layout, record) if record.store == "sqlite" else open_storage(where, clock)
+            )
         else:
             links = WorkerLinks(worker, clock, stopping)
             await links.join(Flags(arguments))
             storage, used = await links.open_storage(where)
         try:
             if record.store == ETCD:
-                await _responding(storage, clock)
+                await _wait_for_etcd(layout, record, storage, clock)
                 if is_leading(links.worker_group if links else None):
                     maintenance = _start_etcd_maintenance(layout, storage, clock)
             paths = _etcd_paths(storage) if record.store == ETCD else {}
@@ -119,12 +124,12 @@ def _etcd_paths(storage: Storage) -> Mapping[str, Handler]:
     return member_handlers(RaftState(storage.calls.members).read)
 
 
-async def _responding(storage: Storage, clock: Clock) -> None:
+async def _wait_for_etcd(layout: Layout, record: ClusterRecord, storage: Storage, clock: Clock) -> None:
     """Wait for etcd, which starts at the same time, and perhaps for a majority of its members."""
     reported = ""
     while True:
         try:
-            await storage.revision()
+            await check_revision(layout, record, storage)
             return
         except Unavailable as error:
             if str(error) != reported:
@@ -239,6 +244,8 @@ async def _serve(
     tasks = [asyncio.create_task(reloads.reloader(guard, tls, began_s).run(), name="configuration reload")]
     if is_first and encrypted is not None and settings.encryption_file == layout.settings / ENCRYPTION:
         tasks.append(asyncio.create_task(encrypted.renew(), name="re-encryption of stored objects"))
+    if is_first and record.store.startswith(ETCD):
+        tasks.append(asyncio.create_task(keep_mark(layout, lambda: server.cache.revision, clock), name="revision mark"))
     if links is None:
         await _listen(server, layout, record, tls)
         notify_ready()

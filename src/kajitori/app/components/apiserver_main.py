@@ -12,6 +12,7 @@ from kajitori.apiserver.http.sockets import own_socket, tcp_socket
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
 from kajitori.app.components.apiserver_pool import Pool
+from kajitori.app.components.datastore import open_sqlite
 from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.datadir.layout import Layout
@@ -22,7 +23,6 @@ from kajitori.kit.clock import SystemClock
 from kajitori.kit.errors import CommandError
 from kajitori.storage.interface import StorageError
 from kajitori.storage.replica_host import ReplicaHost
-from kajitori.storage.sqlite import SqliteStorage
 
 log = logging.getLogger("kajitori.app")
 
@@ -40,7 +40,7 @@ async def run_main(options: ComponentOptions, stopping: asyncio.Event) -> None:
     async with AsyncExitStack() as stack:
         if record.store == "sqlite":
             try:
-                storage = await SqliteStorage.open(layout.store)
+                storage = await open_sqlite(layout, record)
             except StorageError as error:
                 raise CommandError(str(error)) from error
             stack.push_async_callback(storage.close)

@@ -22,9 +22,9 @@ from kajitori.cluster.host.processes import (
     Component,
     command_of,
     process_end,
+    save_state,
     started_now,
     worker_name,
-    write_state,
 )
 from kajitori.cluster.host.worker import Worker
 from kajitori.kit import process_metrics
@@ -153,9 +153,8 @@ class Pool:
         link.handlers |= {"join": partial(self._join, number), "bootstrapped": self._bootstrapped.wait}
         link.handlers["others stopped"] = self._others_stopped
         link.handlers["ready"] = partial(self._take_on, number, link, connections)
-        with suppress(OSError):  # a full disk must not stop the server
-            state = started_now(process.pid, self._layout, self._restarts[number])
-            write_state(self._layout, worker_name(number), state)
+        state = started_now(process.pid, self._layout, self._restarts[number])
+        save_state(self._layout, worker_name(number), state, lambda: self._processes.get(number) is process)
         try:
             await link.open(calls)
             if self._host is not None and store is not None:

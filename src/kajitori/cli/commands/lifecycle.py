@@ -63,6 +63,7 @@ def _load_config(context: click.Context, _parameter: click.Parameter, file: Path
     help="Audit log, encrypted Secrets, admin via RBAC; anonymous access only to health, version and "
     "cluster-info/OIDC discovery. [default: on if new]",
 )
+@click.option("--accept-data-loss", is_flag=True, help="Start although objects or keys are lost.")
 @help_all_option
 def up(**options: Any) -> None:
     """Create or start a cluster on this machine.

@@ -17,7 +17,7 @@ from kajitori.cli.output import print_json
 from kajitori.cluster.host.linux_features import require_linux
 
 if TYPE_CHECKING:
-    from kajitori.cluster.reports import ClusterStatus, ComponentStatus, Finding
+    from kajitori.cluster.reports import BackupStatus, ClusterStatus, ComponentStatus, Finding
 
 
 @click.command(cls=Command, examples=("kajitori status -o json",))
@@ -47,8 +47,9 @@ def _print_status(found: ClusterStatus) -> None:
     if found.kubernetes_version:
         gates = ",".join(f"{name}={str(on).lower()}" for name, on in found.feature_gates.items())
         cluster.append(("version", f"Kubernetes {found.kubernetes_version}{f' with {gates}' if gates else ''}"))
-    if found.disk != "ok":
-        cluster.append(("disk", found.disk))
+    if found.backup is not None:
+        cluster.append(("backup", _describe_backup(found.backup)))
+    cluster += [(name, state) for name, state in (("disk", found.disk), ("data", found.data)) if state != "ok"]
     if len(found.members) > 1 or "ok" not in found.members.values():
         cluster += [("etcd member", f"{name}: {state}") for name, state in sorted(found.members.items())]
     cluster += [("clock", f"{server}: its {skew}") for server, skew in found.clocks.items()]
@@ -61,10 +62,20 @@ def _print_status(found: ClusterStatus) -> None:
     click.echo("\n\n".join("\n".join(f"{name:12}  {text}" for name, text in rows) for rows in tables))
 
 
+def _describe_backup(backup: BackupStatus) -> str:
+    schedule = f"every {backup.interval_hours} h" if backup.interval_hours else "off (see `up --backup-interval`)"
+    last = "none yet" if backup.time is None else f"last at {_local_time(backup.time)}: {backup.file}"
+    return f"{schedule}; {last}" + (f"; the last attempt failed: {backup.error}" if backup.error else "")
+
+
+def _local_time(time_s: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(time_s))
+
+
 def _process(component: ComponentStatus) -> str:
     if not component.running:
         return "not running"
-    since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(component.since))
+    since = _local_time(component.since)
     restarts = f", {component.restarts} restart{'s' * (component.restarts > 1)}" if component.restarts else ""
     return f"pid {component.pid} since {since}{restarts}"
 

@@ -21,19 +21,20 @@ from kajitori.cluster.datadir.addresses import outside_addresses
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
+from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp, reached_revision
 from kajitori.cluster.datadir.options import Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, BrokenRecord, ClusterRecord, UnfinishedRestore, read_record
 from kajitori.cluster.datadir.restore_commit import MissingDraft, Move, commit, recover, remove_drafts
 from kajitori.cluster.etcd.member import known_members, member_address
 from kajitori.cluster.etcd.membership import running_members
-from kajitori.cluster.etcd.move import RESTORED_SKIP
 from kajitori.cluster.host.processes import end_orphans
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import confirm, progress
 from kajitori.kit.durability import open_directory, sync_file_system
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import is_mount
-from kajitori.storage.copying import skip_revisions, verify_records
+from kajitori.storage.copying import verify_records
+from kajitori.storage.sqlite_file import RESTORED_SKIP, skip_revisions
 
 REVISIONS_PER_S = 10_000
 """Revisions continue at this multiple of the time, so that each restore is ahead of all earlier ones."""
@@ -62,7 +63,7 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
         held = lock_data_dir(layout)
         try:
             remove_drafts(layout)
-            record = _merged(_checked(saved, archive), present)
+            record = _merged(_checked(saved, archive, reached_revision(layout)), present)
             keeps_keys = _has_same_ca(layout, saved)
             if record.store not in _OWN_STORES:
                 progress(_ONLY_KEYS)
@@ -105,8 +106,8 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
     return record
 
 
-def _checked(saved: Layout, archive: Path) -> ClusterRecord:
-    """Unpack the archive and verify it. Returns its record."""
+def _checked(saved: Layout, archive: Path, reached: int) -> ClusterRecord:
+    """Unpack the archive, verify it, and move its revision beyond `reached`. Returns its record."""
     progress(f"verifying {archive}")
     saved.root.mkdir(mode=0o700)
     with open_directory(saved.root) as disk:
@@ -120,7 +121,7 @@ def _checked(saved: Layout, archive: Path) -> ClusterRecord:
     if saved.store.exists():
         if fault := verify_records(saved.store):
             raise CommandError(f"the datastore in {archive} is damaged ({fault}): use another backup")
-        skip_revisions(saved.store, RESTORED_SKIP, int(time.time() * REVISIONS_PER_S))
+        skip_revisions(saved.store, RESTORED_SKIP, max(int(time.time() * REVISIONS_PER_S), reached + RESTORED_SKIP))
     return record
 
 
@@ -145,7 +146,7 @@ def _content(path: Path) -> bytes | None:
 
 
 def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: bool, force: bool, yes: bool) -> None:
-    if other_ca and (layout.pki / "ca.key").exists() and not force:
+    if other_ca and has_content(layout.pki / "ca.key") and not force:
         raise CommandError(
             f"{archive} has a different CA than {layout.root}: it is a backup of another cluster, or older than a CA "
             "rotation; --force restores it with its CA, and the other machines must then join again"
@@ -171,7 +172,7 @@ def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> st
 def _install(layout: Layout, saved: Layout, record: ClusterRecord, *, in_place: bool, keeps_keys: bool) -> None:
     """With the same CA the present certificates stay: they are newer, and other servers may share an etcd CA that the
     backup does not have yet."""
-    stamp, packed = f"{time.strftime('%Y%m%d-%H%M%S')}-{os.urandom(2).hex()}", saved.root / VOLUMES_MEMBER
+    stamp, packed = new_stamp(), saved.root / VOLUMES_MEMBER
     aside, volumes_aside = layout.before_restore(stamp), layout.volumes_before_restore(stamp)
     install = [(path, layout.volumes / path.name) for path in unpack_volumes(layout, packed)] if packed.exists() else []
     set_aside = [(path, volumes_aside / path.name) for _, path in install if os.path.lexists(path)]
@@ -182,6 +183,8 @@ def _install(layout: Layout, saved: Layout, record: ClusterRecord, *, in_place: 
             set_aside += _replaced_state(layout, saved.root / aside.name, aside, keeps_keys=keeps_keys)
         sync_file_system(disk)
     install += _moves(saved.pki, layout.pki, overwrite=False) if keeps_keys else _moves_whole(saved.pki, layout.pki)
+    for key in lost_keys(layout) if keeps_keys else ():
+        install += _moves_whole(saved.root / key.relative_to(layout.root), key)
     install += _moves(saved.settings, layout.settings, overwrite=True)
     install += _moves_whole(saved.store, layout.store)
     commit(layout, record, set_aside, install)

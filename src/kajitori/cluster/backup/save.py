@@ -20,6 +20,7 @@ from kajitori.cluster.backup.archive import VOLUMES_MEMBER, verify_archive
 from kajitori.cluster.backup.volumes import pack_volumes
 from kajitori.cluster.datadir.failure import ANOTHER_DATA_DIR, about_file
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.lost_state import has_content, reject_lost_state
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, encode_record, require_server
 from kajitori.kit import durability
 from kajitori.kit.console import warn
@@ -41,6 +42,8 @@ def back_up(root: Path, archive: Path, *, volumes: bool = False) -> int:
     if archive.exists():
         raise CommandError(f"{archive} already exists: choose another name, or remove it")
     with as_command_error(archive, "write the backup elsewhere"), _scratch_directory(archive.parent) as scratch:
+        reject_lost_state(layout, record)
+        _require_settings(layout, record)
         draft = scratch / f"{archive.name[:50]}.draft"
         draft.touch(mode=0o600)
         with tarfile.open(draft, "w:gz", compresslevel=_COMPRESSION, dereference=True) as file:
@@ -56,6 +59,14 @@ def back_up(root: Path, archive: Path, *, volumes: bool = False) -> int:
     if record.store not in ("sqlite", ETCD):
         warn(f"the objects are in {record.store}, not in this backup: save them with `etcdctl snapshot save`")
     return archive.stat().st_size
+
+
+def _require_settings(layout: Layout, record: ClusterRecord) -> None:
+    """A running server has read them already. Without the encryption key, the backup's Secrets would be lost."""
+    for flag in record.apiserver:
+        name = flag.partition(f"={{data-dir}}/{layout.settings.name}/")[2]
+        if name and not has_content(layout.settings / name):
+            raise CommandError(f"{layout.settings / name} is missing or empty: get it from an earlier backup")
 
 
 def _copies(layout: Layout, record: ClusterRecord, scratch: Layout, *, volumes: bool) -> Iterator[Path]:

@@ -13,6 +13,7 @@ from kajitori.cluster.datadir.addresses import outside_addresses
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.lost_state import reject_lost_keys
 from kajitori.cluster.datadir.record import MASTERS, SWITCH_PORT, ClusterRecord
 from kajitori.cluster.datadir.sandbox import HOST_ADDRESS, this_sandbox
 from kajitori.cluster.etcd.certificates import ensure_certificates
@@ -52,6 +53,7 @@ def prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki.
             )
         return
     try:
+        reject_lost_keys(layout, record)
         _prepare(layout, record, now_s, admin_key)
     except pki.PkiError as error:
         raise CommandError(str(error)) from error

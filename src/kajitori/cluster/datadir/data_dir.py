@@ -40,7 +40,7 @@ def volume_directories(layout: Layout) -> list[Path]:
 
 def is_ours(layout: Layout) -> bool:
     """Whether a cluster was created here, even if its first `up` failed early."""
-    return layout.record.exists() or (layout.pki / "ca.key").exists()
+    return any(path.exists() for path in (layout.record, layout.pki / "ca.key", layout.revision_mark))
 
 
 def has_run(layout: Layout) -> bool:

@@ -40,6 +40,13 @@ class EtcdLayout:
         return self.root / "data"
 
     @property
+    def has_data(self) -> bool:
+        """Without its write-ahead log, etcd would begin a new cluster. After a snapshot it also needs its database."""
+        member = self.data / "member"
+        needed = ("wal/*.wal", "snap/db") if any(member.glob("snap/*.snap")) else ("wal/*.wal",)
+        return all(any(file.stat().st_size for file in member.glob(pattern)) for pattern in needed)
+
+    @property
     def birth(self) -> Path:
         """A member without data starts only while this file exists: the members with which it begins, or that it joins.
 
@@ -144,6 +151,21 @@ class Layout:
     def journal(self) -> Path:
         """With this name, releases without a journal also set it aside in a restore, and delete it in a purge."""
         return self.root / "store.db.journal"
+
+    @property
+    def revision_mark(self) -> Path:
+        """A revision that the datastore has reached; 0 before the first start. `store.db*` does not match it."""
+        return self.root / "store.revision"
+
+    @property
+    def backups(self) -> Path:
+        """The default place of scheduled backups. With this name, earlier releases also delete it in a purge."""
+        return self.root / "cluster.backups"
+
+    @property
+    def backup_failure(self) -> Path:
+        """The error of the last scheduled backup, until one succeeds."""
+        return self.root / "cluster.backup-failure"
 
     @property
     def moved_store(self) -> Path:

@@ -127,6 +127,40 @@ class ClusterOptions:
         bounds=(1, 87_600),
         is_advanced=True,
     )
+    backup_interval: int = _option(
+        6,
+        Scope.SERVER | Scope.MACHINE,
+        "Hours between scheduled backups; 0 turns them off.",
+        "number",
+        metavar="HOURS",
+        bounds=(0, 8760),
+        is_advanced=True,
+    )
+    backup_retention: int = _option(
+        12,
+        Scope.SERVER | Scope.MACHINE,
+        "Number of scheduled backups to keep.",
+        "number",
+        bounds=(1, 1000),
+        is_advanced=True,
+    )
+    backup_size: int = _option(
+        1024,
+        Scope.SERVER | Scope.MACHINE,
+        "Size limit of all scheduled backups together, in MiB.",
+        "number",
+        metavar="MIB",
+        bounds=(1, 1 << 20),
+        is_advanced=True,
+    )
+    backup_dir: str = _option(
+        "",
+        Scope.SERVER | Scope.MACHINE,
+        "Existing directory for scheduled backups, instead of the data directory.",
+        "file",
+        metavar="DIR",
+        is_advanced=True,
+    )
     kubelet_config: str = _option("", Scope.MACHINE, "KubeletConfiguration file for real nodes.", "file")
     log_level: str = _option(
         "info", Scope.MACHINE, "debug, info, warning or error.", metavar="LEVEL", choices=LOG_LEVELS

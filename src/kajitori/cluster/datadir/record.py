@@ -219,6 +219,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
     fields = dataclasses.fields(ClusterRecord)
     values = {field.name: document[field.name] for field in fields if field.name in document}
     values.setdefault("kubernetes_version", FIRST_RELEASE)
+    values.setdefault("backup_interval", 0)  # a cluster of an earlier release
     for field in fields:
         if isinstance(field.default, tuple):
             values[field.name] = tuple(values.get(field.name) or ())
@@ -233,7 +234,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
 def _broken(layout: Layout, reason: str) -> BrokenRecord:
     return BrokenRecord(
         f"{layout.record} cannot be used ({reason}): restore it from a backup, or delete that file and run `kajitori "
-        f"up` with the previous options, or run `kajitori down --purge --data-dir {layout.root}`"
+        f"up --accept-data-loss` with the previous options, or run `kajitori down --purge --data-dir {layout.root}`"
     )
 
 
@@ -283,6 +284,8 @@ def require_record(layout: Layout) -> ClusterRecord:
             "this command does not work in the temporary cluster of `kajitori test`, whose nodes are simulated: use "
             "kubectl, and for more nodes run `kajitori test` again with --nodes"
         )
+    if record is None and layout.revision_mark.exists():
+        raise CommandError(f"{layout.record} is missing: run `kajitori up`, which names the ways to recover")
     if record is None:
         raise CommandError(f"there is no cluster in {layout.root}: start one with `kajitori up`")
     return record

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from urllib.parse import urlsplit
 
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.lost_state import mark_revision
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.etcd.cluster import cluster_at, other_members
 from kajitori.cluster.etcd.member import (
@@ -22,7 +23,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus
-from kajitori.storage.interface import OutcomeUnknown, StorageError
+from kajitori.storage.interface import FIRST, OutcomeUnknown, StorageError
 
 LEARNER_LIMIT_S, LOOK_S = 120.0, 0.5
 
@@ -45,6 +46,7 @@ async def take_part(layout: Layout, record: ClusterRecord, clock: Clock, others:
         }
     shutil.rmtree(layout.etcd.data, ignore_errors=True)
     layout.etcd.restored.unlink(missing_ok=True)
+    mark_revision(layout, FIRST)  # the others may have continued from an earlier revision
     permit_birth(layout, members, joins=True)
     # A learner serves no requests yet, so this server begins with the others.
     remember_members(layout, others)
@@ -172,7 +174,7 @@ async def running_members(layout: Layout, clock: Clock) -> list[str]:
 
 async def go_on_alone(layout: Layout, record: ClusterRecord, clock: Clock) -> int:
     """Make this server's member the only one, with the data that it has. Returns the store's revision."""
-    if not (layout.etcd.data / "member").exists():
+    if not layout.etcd.has_data:
         raise CommandError(f"{layout.etcd.data} has no data: restore a backup, or run this on another server")
     if serving := await _serving(layout, clock, known_members(layout)[1:]):
         raise CommandError(
@@ -181,5 +183,6 @@ async def go_on_alone(layout: Layout, record: ClusterRecord, clock: Clock) -> in
         )
     async with brief_member(layout, record, clock, ("--force-new-cluster",)) as store:
         revision = await store.revision()
+    mark_revision(layout, revision)
     layout.etcd.members.unlink(missing_ok=True)
     return revision

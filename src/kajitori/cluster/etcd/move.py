@@ -15,9 +15,11 @@ from kajitori.apiserver.store.documents import prefix_of
 from kajitori.client.servers import NAMESPACE, SERVER_LEASE
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import lock_data_dir
+from kajitori.cluster.datadir.lost_state import check_revision
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, write_record
 from kajitori.cluster.etcd.member import member_address, member_name, peer_url, permit_birth
 from kajitori.cluster.etcd.temporary_member import brief_member, running_store
+from kajitori.kit import durability
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
@@ -25,10 +27,7 @@ from kajitori.storage.copying import copy_to_etcd, copy_to_sqlite
 from kajitori.storage.etcd_cluster import EtcdCluster
 from kajitori.storage.interface import Delete, Revision, Storage, StorageError
 from kajitori.storage.sqlite import SqliteStorage
-from kajitori.storage.sqlite_file import open_writer
-
-RESTORED_SKIP: Revision = 1_000_000_000
-"""A restored cluster continues above all revisions that clients may know from after the backup (as etcd recommends)."""
+from kajitori.storage.sqlite_file import RESTORED_SKIP, open_writer
 
 
 def keep_store(layout: Layout, before: ClusterRecord | None, record: ClusterRecord) -> None:
@@ -52,7 +51,7 @@ def move_to_etcd(layout: Layout, record: ClusterRecord, skipped: Revision = 0) -
         count = asyncio.run(_fill(layout, record, skipped))
         write_record(layout, record)
         open_writer(layout.store, whole=False).close()  # the last one to close brings the log into the file
-        layout.store.replace(layout.moved_store)
+        durability.rename(layout.store, layout.moved_store)
     except StorageError as error:
         raise CommandError(f"the migration failed, and the objects remain in {layout.store}: {error}") from error
     finally:
@@ -88,7 +87,7 @@ def move_to_sqlite(layout: Layout, before: ClusterRecord, record: ClusterRecord)
     try:
         draft.unlink(missing_ok=True)
         count = asyncio.run(_empty(layout, before, draft))
-        draft.replace(layout.store)
+        durability.rename(draft, layout.store)
         write_record(layout, record)
         shutil.rmtree(layout.etcd.root, ignore_errors=True)
     except StorageError as error:
@@ -105,6 +104,7 @@ async def _empty(layout: Layout, before: ClusterRecord, draft: Path) -> int:
                 "SQLite supports only one server, and this cluster has several: remove the others first with "
                 "`kajitori down --purge` on each"
             )
+        await check_revision(layout, before, source)
         return await copy_to_sqlite(source, draft)
 
 
@@ -115,4 +115,5 @@ def save_etcd(layout: Layout, record: ClusterRecord, copy: Path) -> None:
 
 async def _save(layout: Layout, record: ClusterRecord, copy: Path) -> None:
     async with running_store(layout, record, SystemClock()) as store:
+        await check_revision(layout, record, store)
         await copy_to_sqlite(store, copy)

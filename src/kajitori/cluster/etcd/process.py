@@ -89,7 +89,7 @@ def command(layout: Layout, record: ClusterRecord) -> list[str]:
 def _birth(layout: Layout, alone: dict[str, str]) -> tuple[dict[str, str], bool, str]:
     """The members with which this one begins, whether they are a cluster already, and the token of a new one; without
     meaning once it has data."""
-    if (layout.etcd.data / "member").exists():
+    if layout.etcd.has_data:
         return alone, False, "begun"
     try:
         found = json.loads(layout.etcd.birth.read_text())

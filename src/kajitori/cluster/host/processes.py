@@ -2,9 +2,10 @@
 
 import asyncio
 import json
+import logging
 import os
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -26,6 +27,9 @@ RENEW_NOW = signals.SIGUSR2
 """Signals the supervisor to renew certificates now."""
 STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
+SAVE_AGAIN_S = 5.0
+
+logger = logging.getLogger("kajitori.supervisor")
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,6 +119,16 @@ def started_now(pid: int, layout: Layout, restarts: int) -> ComponentState:
 
 def write_state(layout: Layout, component: str, state: ComponentState) -> None:
     replace_file(layout.state(component), json.dumps(asdict(state)).encode())
+
+
+def save_state(layout: Layout, component: str, state: ComponentState, is_current: Callable[[], bool]) -> None:
+    """Write the state for `status`. A full disk must not stop the cluster, so this is retried while `is_current`."""
+    try:
+        if is_current():
+            write_state(layout, component, state)
+    except OSError as error:
+        logger.warning("cannot save the state of %s yet: %s", component, error)
+        asyncio.get_running_loop().call_later(SAVE_AGAIN_S, save_state, layout, component, state, is_current)
 
 
 def read_state(layout: Layout, component: str) -> ComponentState | None:

@@ -20,10 +20,11 @@ from kajitori.cluster.host.processes import (
     ComponentState,
     command_of,
     components_of,
+    save_state,
     started_now,
     stop_limit_s,
-    write_state,
 )
+from kajitori.cluster.supervisor.backup_schedule import schedule_backups
 from kajitori.cluster.supervisor.first_start import Started, fork_components, start_component
 from kajitori.cluster.supervisor.forking import Child, execute_command
 from kajitori.cluster.supervisor.log_rotation import keep_outputs_small
@@ -34,7 +35,6 @@ from kajitori.kit.clock import SystemClock
 from kajitori.kit.system import signals
 from kajitori.kit.system.children import Process, exit_code_of, reading
 
-NOTE_AGAIN_S = 5.0
 BETWEEN_COMPONENTS_S = 10.0
 STABLE_AFTER_S = 10.0
 """A component that ran this long is restarted at once when it ends."""
@@ -147,8 +147,12 @@ class Supervisor:
     async def run(self) -> None:
         """Run the components; returns when all have ended after `stop`."""
         limit = asyncio.get_running_loop().call_later(self._limits.ready_within_s, self._check_ready)
-        renewing = asyncio.ensure_future(self.certificates.run())
-        rotating = asyncio.ensure_future(keep_outputs_small(self._layout))
+        chores = (
+            self.certificates.run(),
+            keep_outputs_small(self._layout),
+            schedule_backups(self._layout, SystemClock()),
+        )
+        tasks = [asyncio.ensure_future(chore) for chore in chores]
         try:
             for component in self._components:
                 self._begin(component)
@@ -157,9 +161,9 @@ class Supervisor:
                 raise self._fault
         finally:
             limit.cancel()
-            rotating.cancel()
-            renewing.cancel()
-            await asyncio.wait({rotating, renewing})
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
 
     async def _restart(self, name: str) -> None:
         """End a component, which is then started again, and give it time: components must not all be away at once."""
@@ -251,17 +255,9 @@ class Supervisor:
                 self._report(Event.DONE)
 
     def _note_state(self, component: Component, state: ComponentState) -> None:
-        """Save the state for `status`. A full disk must not end the cluster, so this is tried again later."""
-        self._states[component.name] = state
-        try:
-            write_state(self._layout, component.name, state)
-        except OSError as error:
-            logger.warning("cannot save the state of %s yet: %s", component.name, one_line(error))
-            asyncio.get_running_loop().call_later(NOTE_AGAIN_S, self._note_again, component, state)
-
-    def _note_again(self, component: Component, state: ComponentState) -> None:
-        if self._states.get(component.name) is state and component.name in self._kept:
-            self._note_state(component, state)
+        name = component.name
+        self._states[name] = state
+        save_state(self._layout, name, state, lambda: self._states.get(name) is state and name in self._kept)
 
 
 def _signal_name(number: int) -> str:

@@ -1,0 +1,36 @@
+"""Opens a cluster's own datastore for its API server, and keeps the revision mark (`cluster/datadir/lost_state.py`)."""
+
+import asyncio
+from collections.abc import Callable
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.lost_state import mark_revision, reject_lost_state
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.kit.clock import Clock
+from kajitori.storage.revision_mark import advance_mark
+from kajitori.storage.sqlite import SqliteStorage
+
+MARK_INTERVAL_S = 5.0
+
+
+async def open_sqlite(layout: Layout, record: ClusterRecord) -> SqliteStorage:
+    """Files can also be lost between `up` and a restart of this process. Raises CommandError, CannotOpen."""
+    reject_lost_state(layout, record)
+    storage = await SqliteStorage.open(layout.store, mark=layout.revision_mark)
+    mark_revision(layout, storage.newest)
+    return storage
+
+
+async def keep_mark(layout: Layout, newest: Callable[[], int], clock: Clock) -> None:
+    """For etcd, to which other servers write too. Runs until it is cancelled. The mark never goes back, even if etcd
+    does under a running server."""
+    marked = newest()
+    mark_revision(layout, marked)
+    try:
+        while True:
+            await clock.sleep(MARK_INTERVAL_S)
+            if newest() > marked:
+                marked = newest()
+                await asyncio.to_thread(advance_mark, layout.revision_mark, marked)
+    finally:
+        mark_revision(layout, max(marked, newest()))

@@ -1,0 +1,61 @@
+"""Starts scheduled backups, each as a process (`cluster/backup/scheduled.py`). Standard library only."""
+
+import asyncio
+import logging
+import subprocess
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+from kajitori.cluster.datadir.backups import is_backup_due
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
+from kajitori.kit.clock import Clock, within
+from kajitori.kit.errors import CommandError
+from kajitori.kit.files import replace_file
+from kajitori.kit.interpreter import module_command
+
+CHECK_INTERVAL_S = 60.0
+RETRY_S = 900.0
+"""The delay doubles with each failure up to `RETRY_MAX_S`, because every attempt may copy the whole datastore."""
+RETRY_MAX_S = 4 * 3600.0
+LIMIT_S = 3600.0
+
+logger = logging.getLogger("kajitori.supervisor")
+
+
+async def back_up_if_due(layout: Layout, clock: Clock) -> None:
+    """Raises CommandError, OSError."""
+    # In a thread, because the backups may be on a network file system.
+    if not await asyncio.to_thread(is_backup_due, layout, require_record(layout), clock.now()):
+        return
+    command = module_command("kajitori.cluster.backup.scheduled", str(layout.root))
+    process = await asyncio.create_subprocess_exec(*command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
+    try:
+        _, errors = await process.communicate()
+    finally:
+        with suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()
+    if process.returncode:
+        reason = errors.decode(errors="replace").strip().rpartition("\n")[2]
+        raise CommandError(reason or f"exit code {process.returncode}")
+    logger.info("made a scheduled backup")
+
+
+async def schedule_backups(
+    layout: Layout, clock: Clock, attempt: Callable[[Layout, Clock], Awaitable[None]] = back_up_if_due
+) -> None:
+    """Runs until it is cancelled. Keeps the last error for `status`."""
+    delay_s = CHECK_INTERVAL_S
+    while True:
+        await clock.sleep(delay_s)
+        try:
+            await within(clock, LIMIT_S, attempt(layout, clock))
+            layout.backup_failure.unlink(missing_ok=True)
+            delay_s = CHECK_INTERVAL_S
+        except (CommandError, OSError) as error:
+            reason = str(error) or f"it did not finish within {LIMIT_S:.0f} s"
+            delay_s = min(max(RETRY_S, 2 * delay_s), RETRY_MAX_S)
+            logger.error("the scheduled backup failed, and is retried in %.0f minutes: %s", delay_s / 60, reason)
+            with suppress(OSError):
+                replace_file(layout.backup_failure, reason.encode())
