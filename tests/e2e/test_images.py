@@ -3,6 +3,7 @@
 import json
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -116,3 +117,20 @@ def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Spa
             subprocess.run((*buildah, "push", "-q", "--tls-verify=false", found.strip(), f"{target[:-1]}2"), check=True)
             built = space.cluster.kajitori("image", "build", str(tmp_path), "-t", "a:1", "--builder=buildah")
             assert f"pulling registry.example/tools/shell:2 from https://{mirror}" in built.stderr
+
+
+def test_loading_an_image_again_repairs_it(space: Space, tmp_path) -> None:
+    (tmp_path / "repaired.txt").write_text("intact")
+    (spec := tmp_path / "image.toml").write_text('name = "repaired:1"\n[files]\n"repaired.txt" = "/repaired.txt"\n')
+
+    def load() -> str:
+        return space.cluster.kajitori("image", "build", str(spec), "--load").stderr
+
+    def unpacked() -> list[Path]:
+        return list(space.cluster.data_dir.glob("nodes/*/containerd/data/*/snapshots/**/repaired.txt"))
+
+    assert "damaged" not in load() + load()
+    unpacked()[0].write_text("")
+    assert "'/repaired.txt' is damaged" in load()
+    eventually(lambda: {file.read_text() for file in unpacked()} == {"intact"}, "the repaired file", 30)
+    assert "docker.io/library/repaired:1" in space.cluster.kajitori("image", "prune", "--dry-run").stdout.split()

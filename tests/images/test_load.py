@@ -37,6 +37,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Two nodes with containerd 2. An archive's content is the name of its image."""
     (tmp_path / "ctr").write_text(CTR)
     (tmp_path / "ctr").chmod(0o755)
+    (tmp_path / "containerd").mkdir()
     (tmp_path / "containerd.sock").touch()
     write_record(Layout(tmp_path), ClusterRecord(nodes=2))
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")

@@ -1,10 +1,12 @@
 """The images in an OCI or Docker archive: their names, and the platforms whose content is there."""
 
+import hashlib
 import json
 import posixpath
 import tarfile
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import accumulate
 from typing import IO, Any
 
 from kajitori.api.meta import Object
@@ -57,6 +59,14 @@ class ArchiveContents:
             )
             for each in self._json("manifest.json")
         ]
+
+    def chain_ids(self, variant: Variant) -> list[str]:
+        """The ID of each layer together with those below it (OCI image specification, "Layer ChainID")."""
+
+        def chain(below: str, layer: str) -> str:
+            return "sha256:" + hashlib.sha256(f"{below} {layer}".encode()).hexdigest()
+
+        return list(accumulate(self._json(variant.config)["rootfs"]["diff_ids"], chain))
 
     def _from_oci(self, entry: Object) -> ArchivedImage:
         annotations, kind = entry.get("annotations") or {}, entry.get("mediaType", "")

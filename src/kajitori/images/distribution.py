@@ -14,6 +14,7 @@ from pathlib import Path
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.durability import open_directory, sync_file_system
 from kajitori.kubelet.images.loaded import CtrFailed, ctr, loaded
 from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
@@ -26,13 +27,16 @@ PIPE_BYTES = 1 << 20
 """The size of one piece that `ctr` sends to containerd. On a busy machine each wait for the other side takes long."""
 
 
-async def take_over_images(source: Path, target: Path, clock: Clock) -> None:
-    """Copy images loaded into the containerd at `source` that the one at `target` lacks. Failures are logged."""
+async def take_over_images(source: Path, target: Path, directory: Path, clock: Clock) -> None:
+    """Copy images loaded into the containerd at `source` that the one at `target` lacks, and flush its `directory`.
+    Failures are logged."""
     try:
         wanted = loaded(*await within(clock, RESPONSE_LIMIT_S, _listed(source, clock)))
         present = set((await ctr(target, "images", "ls", "-q")).split())
         if missing := [name for name in wanted if name not in present]:
-            await _copy_each(source, target, missing)
+            with open_directory(directory) as disk:
+                await _copy_each(source, target, missing)
+                await asyncio.to_thread(sync_file_system, disk)
     except (CtrFailed, TimeoutError, OSError) as error:
         logger.warning("images that were loaded into the other nodes are missing here: %s; load them again", error)
 

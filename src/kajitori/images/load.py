@@ -2,14 +2,17 @@
 
 import errno
 import os
+import re
 import subprocess
 import tarfile
 import tempfile
+import threading
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
+from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
@@ -17,12 +20,16 @@ from kajitori.images.archive_input import plain_tar, shown, write_missing
 from kajitori.images.image_users import listed, nodes_having, pods_and_nodes, pods_with_old_image
 from kajitori.images.node_images import NodeImages, local_nodes
 from kajitori.images.platforms import Platform
+from kajitori.images.repair import discard_damaged_layers
 from kajitori.kit.console import progress, warn
+from kajitori.kit.durability import syncing_file_system
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 LOADS_AT_ONCE = 2
 _32_BIT = {"amd64": "386", "arm64": "arm"}
+_repairing = threading.Lock()
+"""Archives may share layers."""
 
 
 def nodes_to_load_into(data_dir: Path) -> list[NodeImages]:
@@ -73,7 +80,23 @@ def _check(archive: Path, source: Path) -> None:
 
 
 def _load(directory: Path, node: NodeImages, archive: Path, source: Path) -> list[str]:
-    """Load the archive; returns the names that containerd gave to the images."""
+    """Returns the names that containerd gave to the images, when they are on disk: it does not flush unpacked layers.
+    An image that the node already had is checked and repaired."""
+    known = {image.digest for image in node.images()}
+    try:
+        with syncing_file_system(node.directory):
+            images = _import_missing(directory, node, archive, source)
+            if known.intersection(images.values()):
+                with _repairing:
+                    if discard_damaged_layers(node, source):
+                        _import_missing(directory, node, archive, source)
+    except OSError as error:
+        raise CommandError(about_file(error, node.directory, "")) from error
+    return list(images)
+
+
+def _import_missing(directory: Path, node: NodeImages, archive: Path, source: Path) -> dict[str, str]:
+    """Returns the digests of the images by name."""
     with tempfile.NamedTemporaryFile(dir=directory) as partial:
         is_partial = write_missing(source, node.blobs(), partial.file) > 0
         result = _import(node, Path(partial.name) if is_partial else source)
@@ -84,7 +107,7 @@ def _load(directory: Path, node: NodeImages, archive: Path, source: Path) -> lis
         full = os.strerror(errno.ENOSPC).lower() in why.lower()
         remedy = "free some space, then load it again" if full else "is it an OCI or Docker archive?"
         raise CommandError(f"{shown(archive)} could not be loaded into {node.node}: {why}; {remedy}")
-    return [line.split()[1] for line in result.stdout.splitlines() if line.startswith("unpacking ")]
+    return dict(re.findall(r"(?m)^unpacking (\S+)(?: \((\S+)\))?", result.stdout))
 
 
 def _import(node: NodeImages, source: Path) -> subprocess.CompletedProcess[str]:

@@ -44,3 +44,11 @@ def sync_file_system(descriptor: int) -> None:
     if libc().syncfs(descriptor):
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))
+
+
+@contextmanager
+def syncing_file_system(directory: Path) -> Iterator[None]:
+    """Flush what any process writes to the directory's file system during the context."""
+    with open_directory(directory) as descriptor:
+        yield
+        sync_file_system(descriptor)

@@ -186,7 +186,7 @@ def test_only_servers_are_asked_before_a_registry() -> None:
             return False
 
     nodes = [node("has", LOADED), node("server", server=True)]
-    elsewhere = Asking("own", lambda: nodes, cast(Any, None), Path("containerd.sock"), VirtualClock())
+    elsewhere = Asking("own", lambda: nodes, cast(Any, None), cast(Any, None), VirtualClock())
     for from_any, names in ((False, ["server"]), (True, ["has", "server"]), (True, ["server"])):
         assert not asyncio.run(elsewhere.copy(LOADED, from_any))
         assert asked == names, "a node that was too slow is left out for a while"

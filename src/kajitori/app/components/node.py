@@ -145,7 +145,7 @@ class _Node:
         )
         config = replace(config, containerd=with_cgroup_driver(config.containerd, config.cgroup_driver))
         nodes, access = self._shared.informer(NODE), partial(access_of, self._options, self._name)
-        elsewhere = PeerImages(self._name, nodes.list, access, config.containerd.socket, self._clock)
+        elsewhere = PeerImages(self._name, nodes.list, access, config.containerd, self._clock)
         kubelet = Kubelet(
             config,
             client,
@@ -194,7 +194,7 @@ class _Node:
         """Copy images before the first pods start, but only for a limited time, so that the node becomes Ready."""
         if self._number > 1:
             first, own = self._layout.node("node-1"), self._layout.node(self._name)
-            copying = take_over_images(first.containerd_socket, own.containerd_socket, self._clock)
+            copying = take_over_images(first.containerd_socket, own.containerd_socket, own.containerd, self._clock)
             self._copying = asyncio.ensure_future(copying)
             await asyncio.wait({self._copying}, timeout=IMAGES_LIMIT_S)
 

@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from kajitori.cli.help import Group
-from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option, output_option
+from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option, output_option, yes_option
 from kajitori.cli.output import print_json, print_table
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.images.options import DockerfileOptions
@@ -99,6 +99,25 @@ def remove(data_dir: Path, names: tuple[str, ...], force: bool) -> None:
     from kajitori.images.management import remove_images
 
     remove_images(data_dir, names, force=force)
+
+
+@image.command()
+@data_dir_option
+@click.option("--dry-run", is_flag=True, help="Only list the images.")
+@yes_option
+def prune(data_dir: Path, dry_run: bool, yes: bool) -> None:
+    """Remove loaded images that no pod or workload uses.
+
+    Images of earlier revisions stay, for rollbacks. Those that only custom resources name are removed.
+    """
+    require_linux("image prune")
+    from kajitori.images.pruning import prune_images
+
+    names = prune_images(data_dir, dry_run=dry_run, yes=yes)
+    if not names:
+        click.echo("no loaded image is unused", err=True)
+    elif dry_run:
+        click.echo("\n".join(names))
 
 
 @image.command()

@@ -21,8 +21,12 @@ class NodeLayout:
         return self.runtime / "containerd.sock"
 
     @property
+    def containerd(self) -> Path:
+        return self.root / "containerd"
+
+    @property
     def containerd_log(self) -> Path:
-        return self.root / "containerd" / "containerd.log"
+        return self.containerd / "containerd.log"
 
     @property
     def envoy_log(self) -> Path:

@@ -24,8 +24,13 @@ def loaded(images: str, content: str) -> list[str]:
     return list(_digests_of_loaded(images, content))
 
 
+def pulled_digests(content: str) -> set[str]:
+    """The content that came from a registry, found in the output of `ctr content ls`."""
+    return {line.split()[0] for line in content.splitlines() if _PULLED in line}
+
+
 def _digests_of_loaded(images: str, content: str) -> dict[str, str]:
-    pulled = {line.split()[0] for line in content.splitlines() if _PULLED in line}
+    pulled = pulled_digests(content)
     rows = (line.split() for line in images.splitlines()[1:])
     return {
         row[0]: row[2] for row in rows if len(row) > 2 and row[2] not in pulled and not row[0].startswith("sha256:")

@@ -11,7 +11,6 @@ import ssl
 import subprocess
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from threading import Timer
 from typing import IO, NamedTuple
 from urllib.parse import urlencode
@@ -22,8 +21,10 @@ from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.credentials import tls_context
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import Clock
+from kajitori.kit.durability import syncing_file_system
 from kajitori.kubelet.images.archives import pass_on
 from kajitori.kubelet.images.loaded import LIMIT_S
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 logger = logging.getLogger(__name__)
@@ -75,13 +76,13 @@ class PeerImages:
         own_name: str,
         nodes: Callable[[], Iterable[Object]],
         access: Callable[[], ClusterAccess],
-        socket: Path,
+        containerd: ContainerdConfig,
         clock: Clock,
     ) -> None:
         self._own_name = own_name
         self._nodes = nodes
         self._access = access
-        self._socket = socket
+        self._containerd = containerd
         self._clock = clock
         self._threads = ThreadPoolExecutor(COPIES_AT_ONCE, "image-copy")
         self._avoided: dict[str, float] = {}
@@ -123,7 +124,8 @@ class PeerImages:
             response = connection.getresponse()
             if response.status != http.client.OK:
                 return False
-            self._import(response, image)
+            with syncing_file_system(self._containerd.root):
+                self._import(response, image)
             return True
         finally:
             end.cancel()
@@ -131,7 +133,7 @@ class PeerImages:
 
     def _import(self, archive: IO[bytes], image: str) -> None:
         """An archive that breaks off is not imported: `ctr` ends before it has seen the end."""
-        command = ctr_command(self._socket, ("images", "import", own_platform(), "-"))
+        command = ctr_command(self._containerd.socket, ("images", "import", own_platform(), "-"))
         with subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
         ) as taking:

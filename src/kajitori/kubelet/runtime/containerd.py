@@ -7,12 +7,15 @@ import asyncio
 import logging
 import os
 import signal
+import stat
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.distribution import install_command
+from kajitori.kit.durability import sync_path
 from kajitori.kit.files import replace_file
 from kajitori.kit.linux import process_exit
 from kajitori.kit.process_identity import ProcessIdentity, identify, read_running, write_identity
@@ -27,6 +30,7 @@ from kajitori.kubelet.runtime.containerd_config import (
 from kajitori.kubelet.runtime.ctr import ctr_command, major_version
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure, RuntimeUnavailable
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, host_architecture, pause_archive, sandbox_image
+from kajitori.kubelet.runtime.startup_failure import explain_exit
 from kajitori.kubelet.runtime.without_cgroups import runtime_script
 
 logger = logging.getLogger(__name__)
@@ -35,6 +39,7 @@ RESTART = Backoff(initial_s=0.1, max_s=30.0)
 READY_TIMEOUT_S = 60.0
 READY_TRY_S = 0.03
 STOP_TIMEOUT_S = 15.0
+OUTPUT_BYTES_MAX = 1 << 20
 LONG_ENOUGH_S = 60.0
 """A containerd that ran this long counts as having started well."""
 
@@ -48,6 +53,8 @@ class Containerd:
         self._config = config
         self._clock = clock
         self._child: subprocess.Popen[bytes] | None = None
+        self._log_offset = 0
+        """Where the output of the last start begins."""
         self._importing = asyncio.Lock()
 
     @property
@@ -92,6 +99,7 @@ class Containerd:
         replace_file(snapshotter_file(config.socket), traits.snapshotter.encode())
         command = [config.binary, "--config", str(config.config_file), "--log-level", "warn"]
         with config.log_file.open("ab") as log:
+            self._log_offset = log.tell()
             try:
                 self._child = subprocess.Popen(
                     command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, cwd="/"
@@ -109,9 +117,9 @@ class Containerd:
         return identity
 
     def _ended_at_once(self) -> ContainerdError:
-        log_file = self._config.log_file
-        last = log_file.read_text(errors="replace").strip().rpartition("\n")[2]
-        return ContainerdError(f"containerd exited at startup: {last or 'it said nothing'}; see {log_file}")
+        with self._config.log_file.open("rb") as log:
+            log.seek(self._log_offset)
+            return ContainerdError(explain_exit(self._config, log.read(OUTPUT_BYTES_MAX).decode(errors="replace")))
 
     def _reap(self) -> None:
         if self._child is not None:
@@ -169,6 +177,7 @@ class Containerd:
             await import_archive(self._config.socket, archive)
         finally:
             archive.unlink()
+        await asyncio.to_thread(_flush_pause, self._config)
         while not await _has_sandbox_image(runtime):
             await self._clock.sleep(READY_TRY_S)
 
@@ -184,6 +193,15 @@ class Containerd:
             await process_exit(identity.pid)
         self._reap()
         self._config.pid_file.unlink(missing_ok=True)
+
+
+def _flush_pause(config: ContainerdConfig) -> None:
+    """containerd does not flush unpacked layers, and flushing the whole file system would delay the node's start."""
+    for pattern in ("*.overlayfs/snapshots/*/fs/pause", "*.native/snapshots/*/pause"):
+        for program in config.data.glob(pattern):
+            with suppress(FileNotFoundError):  # that of a container, which can also put other things there
+                if stat.S_ISREG(program.lstat().st_mode):
+                    sync_path(program)
 
 
 async def _has_sandbox_image(runtime: Runtime) -> bool:

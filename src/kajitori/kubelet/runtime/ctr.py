@@ -35,4 +35,6 @@ def ctr_command(socket: Path, arguments: Sequence[str]) -> list[str]:
     # ctr unpacks for overlayfs by default.
     if verb == ("images", "import") and (noted := snapshotter_file(socket)).exists():
         options += ["--snapshotter", noted.read_text()]
+    if verb[0] == "snapshots" and (noted := snapshotter_file(socket)).exists():
+        verb = (verb[0], "--snapshotter", noted.read_text(), *verb[1:])
     return ["ctr", "--address", str(socket), "--namespace", CRI_NAMESPACE, *verb, *options, *arguments[2:]]
