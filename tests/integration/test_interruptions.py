@@ -62,8 +62,9 @@ def files_in(directory):
 
 def write_cluster(layout, version, random):
     """Each component of the cluster is different in each version."""
-    for path in (layout.pki / "ca.key", layout.settings / "audit.yaml"):
-        path.parent.mkdir(parents=True)
+    keys = ("ca.crt", "ca.key", "front-proxy-ca.crt", "front-proxy-ca.key", "sa.key")
+    for path in (*(layout.pki / name for name in keys), layout.settings / "audit.yaml"):
+        path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(version)
     for name in ("pvc-1", "pvc-2"):
         write_files(layout.volumes / name, random)

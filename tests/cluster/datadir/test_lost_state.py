@@ -18,8 +18,9 @@ from kajitori.cluster.backup.restore import restore
 from kajitori.cluster.backup.scheduled import make_scheduled_backup
 from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir.backups import last_backup
+from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.lost_state import begin_first_start, reject_lost_state
+from kajitori.cluster.datadir.lost_state import begin_first_start
 from kajitori.cluster.datadir.record import read_record
 from kajitori.cluster.etcd.member import remember_members
 from kajitori.kit.errors import CommandError

@@ -13,9 +13,9 @@ from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.preflight import check_host, check_settings
 from kajitori.app.commands.up import up
 from kajitori.app.wiring.version_skew import reject_skew
+from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, supervisor_of
-from kajitori.cluster.datadir.lost_state import reject_lost_state
 from kajitori.cluster.datadir.record import require_record
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError

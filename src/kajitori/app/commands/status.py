@@ -13,9 +13,9 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.cluster.datadir.backups import can_back_up, last_backup
 from kajitori.cluster.datadir.data_dir import full_disk
+from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
-from kajitori.cluster.datadir.lost_state import reject_lost_state
 from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, require_record
 from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of

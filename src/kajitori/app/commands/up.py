@@ -21,7 +21,7 @@ from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir
 from kajitori.cluster.datadir.locks import hold_start, is_running
-from kajitori.cluster.datadir.lost_state import begin_first_start, has_served, reject_lost_state
+from kajitori.cluster.datadir.lost_state import begin_first_start, has_served, reject_lost_files
 from kajitori.cluster.datadir.network_options import checked_domain
 from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, Role, read_record, require_record, write_record
@@ -88,7 +88,7 @@ def _up(layout: Layout, options: UpOptions, *, in_place: bool) -> None:
         change_nodes(layout, before, record)
         return
     if not options.accept_data_loss and data_dir.entries(layout) and data_dir.is_ours(layout):
-        reject_lost_state(layout, read_record(layout))
+        reject_lost_files(layout, read_record(layout))
     with _reserving_ports(layout), ThreadPoolExecutor(1) as beside:  # the checks mostly wait for other programs
         record = _as_one_of_several(layout, record, options)
         admin_key = beside.submit(new_person_key).result if before is None else new_person_key

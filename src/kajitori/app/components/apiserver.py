@@ -37,9 +37,10 @@ from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.credentials.prepare import alternative_names
 from kajitori.cluster.datadir.addresses import reached_at
 from kajitori.cluster.datadir.cluster_network import cluster_network
+from kajitori.cluster.datadir.datastore_check import check_revision
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.lost_state import check_revision, reject_lost_keys
+from kajitori.cluster.datadir.lost_state import reject_lost_keys
 from kajitori.cluster.datadir.record import ETCD, MASTERS, ClusterRecord, require_record
 from kajitori.cluster.etcd.member import store_url
 from kajitori.cluster.host.processes import is_component, process_end, read_state

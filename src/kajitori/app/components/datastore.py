@@ -3,8 +3,9 @@
 import asyncio
 from collections.abc import Callable
 
+from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.lost_state import mark_revision, reject_lost_state
+from kajitori.cluster.datadir.lost_state import mark_revision
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.clock import Clock
 from kajitori.storage.revision_mark import advance_mark

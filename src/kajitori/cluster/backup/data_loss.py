@@ -2,17 +2,12 @@
 
 import os
 
+from kajitori.cluster.datadir.datastore_check import datastore_fault, reached_revision
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import lock_data_dir
-from kajitori.cluster.datadir.lost_state import (
-    begin_first_start,
-    datastore_fault,
-    lost_keys,
-    reached_revision,
-    set_aside,
-)
+from kajitori.cluster.datadir.lost_state import begin_first_start, lost_keys, set_aside
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.etcd.member import known_members, member_address, member_name, peer_url, permit_birth
 from kajitori.kit.errors import CommandError

@@ -18,10 +18,11 @@ from kajitori.cluster.backup.save import as_command_error
 from kajitori.cluster.backup.volumes import release_volumes, unpack_volumes
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.addresses import outside_addresses
+from kajitori.cluster.datadir.datastore_check import reached_revision
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
-from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp, reached_revision
+from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp
 from kajitori.cluster.datadir.options import Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, BrokenRecord, ClusterRecord, UnfinishedRestore, read_record
 from kajitori.cluster.datadir.restore_commit import MissingDraft, Move, commit, recover, remove_drafts

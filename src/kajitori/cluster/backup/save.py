@@ -18,9 +18,10 @@ import apsw
 
 from kajitori.cluster.backup.archive import VOLUMES_MEMBER, verify_archive
 from kajitori.cluster.backup.volumes import pack_volumes
+from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.failure import ANOTHER_DATA_DIR, about_file
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.lost_state import has_content, reject_lost_state
+from kajitori.cluster.datadir.lost_state import has_content
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, encode_record, require_server
 from kajitori.kit import durability
 from kajitori.kit.console import warn

@@ -3,16 +3,16 @@
 The first file of a new cluster is its revision mark, with 0. The API server raises it before it serves, and from then
 on nothing that is missing is created again. Directories of earlier releases have no mark, so their other files are the
 evidence. All functions raise CommandError or OSError.
+
+The checks that read the datastore are in `datastore_check`: `up` must not load SQLite, because it forks the components.
 """
 
 import os
 import shlex
 import time
 from collections.abc import Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
-
-import apsw
 
 from kajitori.cluster.datadir.backups import last_backup
 from kajitori.cluster.datadir.layout import Layout
@@ -20,9 +20,7 @@ from kajitori.cluster.datadir.record import ETCD, ClusterRecord
 from kajitori.kit import durability
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
-from kajitori.storage.interface import Storage
 from kajitori.storage.revision_mark import read_mark, write_mark
-from kajitori.storage.sqlite_file import open_reader, stored_revision
 
 NEVER_STARTED = 0
 _ACCEPT = "`up --accept-data-loss`"
@@ -37,35 +35,28 @@ def has_served(layout: Layout) -> bool:
     return any(map(Path.exists, traces)) or has_content(layout.store) or layout.etcd.has_data
 
 
-def reject_lost_state(layout: Layout, record: ClusterRecord | None) -> None:
-    """`record` is the stored one. This changes nothing, and also works while the cluster runs. The revision of etcd is
-    known only when that runs: see `check_revision`."""
+def reject_lost_files(layout: Layout, record: ClusterRecord | None) -> None:
+    """`record` is the stored one. This changes nothing, and also works while the cluster runs."""
     if not has_served(layout):
         return
     if record is None:
         raise _lost_files(layout, ClusterRecord(), [layout.record], f"{_ACCEPT} with the previous options")
-    reached = reached_revision(layout)
-    if fault := datastore_fault(layout, record):
-        raise CommandError(f"{fault}, but this cluster has run before: {_remedies(layout, record, 'start empty')}")
-    if _uses_sqlite(layout, record):
-        with suppress(apsw.Error):
-            _reject_rollback(layout, record, stored_revision(layout.store) or 0, reached)
+    if fault := missing_datastore(layout, record):
+        raise lost_datastore(layout, record, fault)
     reject_lost_keys(layout, record)
 
 
-async def check_revision(layout: Layout, record: ClusterRecord, storage: Storage) -> None:
-    """Rejects an open datastore that is behind the mark. Also raises StorageError."""
-    reached = read_mark(layout.revision_mark) or 0
-    page = await storage.scan("/", limit=1)  # unlike `revision`, this counts every write to etcd, as the mark may
-    _reject_rollback(layout, record, page.revision, reached)
+def missing_datastore(layout: Layout, record: ClusterRecord) -> str:
+    """Names the missing files of the datastore; empty if there are none."""
+    if uses_sqlite(layout, record):
+        return "" if has_content(layout.store) else f"{layout.store} is missing or empty"
+    if record.runs_etcd and not (layout.etcd.has_data or layout.etcd.birth.exists()):
+        return f"{layout.etcd.data} is missing or incomplete"
+    return ""
 
 
-def _reject_rollback(layout: Layout, record: ClusterRecord, revision: int, reached: int) -> None:
-    """Read `reached` before the datastore's `revision`, because both may be advancing."""
-    if revision < reached:
-        place = f"{layout.store} or its write-ahead log" if _uses_sqlite(layout, record) else "etcd"
-        remedies = _remedies(layout, record, "continue without them", can_rejoin=False)
-        raise CommandError(f"{place} has lost the writes from revision {revision + 1} to {reached}: {remedies}")
+def lost_datastore(layout: Layout, record: ClusterRecord, fault: str) -> CommandError:
+    return CommandError(f"{fault}, but this cluster has run before: {describe_remedies(layout, record, 'start empty')}")
 
 
 def reject_lost_keys(layout: Layout, record: ClusterRecord) -> None:
@@ -78,29 +69,6 @@ def lost_keys(layout: Layout) -> list[Path]:
     has_etcd_ca = layout.etcd.has_data or any((layout.pki / name).exists() for name in _ETCD_CA)
     groups = ([layout.pki / name for name in names] for names in ((*_KEYS, _ETCD_CA) if has_etcd_ca else _KEYS))
     return [path for group in groups if not all(map(has_content, group)) for path in group]
-
-
-def datastore_fault(layout: Layout, record: ClusterRecord) -> str:
-    """Why nothing can be read from the datastore in the data directory; empty if it can, or if there is none."""
-    if _uses_sqlite(layout, record):
-        try:
-            return "" if stored_revision(layout.store) else f"{layout.store} is missing or empty"
-        except (apsw.CorruptError, apsw.NotADBError) as error:
-            return f"{layout.store} is damaged ({error})"
-        except apsw.Error:
-            return ""  # the API server reports locks, permissions and other formats
-    if record.runs_etcd and not (layout.etcd.has_data or layout.etcd.birth.exists()):
-        return f"{layout.etcd.data} is missing or incomplete"
-    return ""
-
-
-def reached_revision(layout: Layout) -> int:
-    """The mark or, for an earlier release, the position of the journal; 0 without both."""
-    if (mark := read_mark(layout.revision_mark)) is not None:
-        return mark
-    with suppress(apsw.Error), closing(open_reader(layout.journal)) as journal:
-        return int(journal.execute("SELECT value FROM meta WHERE name = 'position'").get or 0)
-    return 0
 
 
 def mark_revision(layout: Layout, revision: int) -> None:
@@ -130,7 +98,7 @@ def set_aside(layout: Layout, paths: Sequence[Path]) -> None:
         progress(f"the incomplete files are in {aside}; delete it when you no longer need it")
 
 
-def _uses_sqlite(layout: Layout, record: ClusterRecord) -> bool:
+def uses_sqlite(layout: Layout, record: ClusterRecord) -> bool:
     """After a restore, and during a migration, the file replaces the data of etcd."""
     return record.role.is_server and (record.store == "sqlite" or (record.store == ETCD and layout.store.exists()))
 
@@ -148,7 +116,7 @@ def _restore_command(layout: Layout, record: ClusterRecord) -> str:
     return f"`kajitori restore {_backup_name(layout, record)} --data-dir {shlex.quote(str(layout.root))}`"
 
 
-def _remedies(layout: Layout, record: ClusterRecord, outcome: str, *, can_rejoin: bool = True) -> str:
+def describe_remedies(layout: Layout, record: ClusterRecord, outcome: str, *, can_rejoin: bool = True) -> str:
     if record.runs_etcd and layout.store.exists() and layout.etcd.has_data:
         return "move that file away, because the objects are in etcd"
     rejoin = "resync from other servers with `kajitori store rejoin`, " if can_rejoin and record.runs_etcd else ""

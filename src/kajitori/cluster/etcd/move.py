@@ -13,9 +13,9 @@ from pathlib import Path
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.apiserver.store.documents import prefix_of
 from kajitori.client.servers import NAMESPACE, SERVER_LEASE
+from kajitori.cluster.datadir.datastore_check import check_revision, reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import lock_data_dir
-from kajitori.cluster.datadir.lost_state import check_revision
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, write_record
 from kajitori.cluster.etcd.member import member_address, member_name, peer_url, permit_birth
 from kajitori.cluster.etcd.temporary_member import brief_member, running_store
@@ -33,6 +33,7 @@ from kajitori.storage.sqlite_file import RESTORED_SKIP, open_writer
 def keep_store(layout: Layout, before: ClusterRecord | None, record: ClusterRecord) -> None:
     """Move the store of before to the place that the record names, if that is another. Raises CommandError."""
     if record.store == ETCD and layout.store.exists():
+        reject_lost_state(layout, record)
         was_restored = before is not None and before.store == ETCD
         move_to_etcd(layout, record, RESTORED_SKIP if was_restored else 0)
     elif before is not None and before.store == ETCD != record.store:
