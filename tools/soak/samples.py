@@ -56,7 +56,8 @@ def _measure_process(process: Path) -> Iterator[tuple[tuple[str, str], float]]:
     text = (process / "status").read_text() + (process / "io").read_text()
     numbers = {field: int(value) for field, value in re.findall(r"^(\w+):\s+(\d+)", text, re.MULTILINE)}
     ticks = (process / "stat").read_text().rpartition(")")[2].split()[11:15]
-    yield ("memory MiB", name), (numbers.get("VmRSS", 0) + numbers.get("VmSwap", 0)) / 1024
+    # Without mapped files, whose pages the kernel reclaims at any time.
+    yield ("memory MiB", name), (numbers.get("RssAnon", 0) + numbers.get("VmSwap", 0)) / 1024
     yield ("descriptors", name), len(list((process / "fd").iterdir()))
     yield ("threads", name), numbers["Threads"]
     yield ("written MiB", name), numbers["write_bytes"] / MIB
