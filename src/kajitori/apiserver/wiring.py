@@ -17,6 +17,7 @@ from typing import Any, Protocol
 from kajitori.api.errors import ServiceUnavailable
 from kajitori.api.gateway.definitions import definitions as gateway_definitions
 from kajitori.api.kinds import certificates, core, dynamic_resources, rbac
+from kajitori.api.kinds.networking import INGRESS_CLASS
 from kajitori.api.kinds.pod_groups import POD_GROUP
 from kajitori.api.kinds.snapshot_definitions import definitions as snapshot_definitions
 from kajitori.api.registry import Registry
@@ -56,6 +57,7 @@ from kajitori.apiserver.authz.rbac import RbacAuthorizer
 from kajitori.apiserver.authz.settings import NODE, PARTS, RBAC, AuthorizationSettings
 from kajitori.apiserver.bootstrap.apply import bootstrap
 from kajitori.apiserver.bootstrap.cluster import ClusterFacts
+from kajitori.apiserver.bootstrap.ingress_class import IngressClassHooks
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.policy import node_rules
 from kajitori.apiserver.certificates.pod_requests import PodCertificateHooks
@@ -335,6 +337,7 @@ def build(
                 (_TEMPLATE.group, _TEMPLATE.plural): [TemplateHooks(objects)],
                 (core.SERVICE.group, core.SERVICE.plural): [services],
                 (definitions.CRD.group, definitions.CRD.plural): [custom],
+                (INGRESS_CLASS.group, INGRESS_CLASS.plural): [IngressClassHooks(objects)],
                 (core.NODE.group, core.NODE.plural): [NodeRemovalHooks(authorizer)],
                 (_CSR.group, _CSR.plural): [SigningRequestHooks()],
                 (_CSR.group, "podcertificaterequests"): [PodCertificateHooks(authorizer, clock)],

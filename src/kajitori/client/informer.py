@@ -21,7 +21,7 @@ import random
 from collections.abc import AsyncGenerator, Callable, Hashable, Iterable, Sequence
 from typing import cast
 
-from kajitori.api.errors import Expired, Gone, StatusError, Timeout
+from kajitori.api.errors import Expired, Gone, NotFound, StatusError, Timeout
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.resource import Resource
 from kajitori.client.compaction import Compactor
@@ -71,6 +71,8 @@ class Informer:
         """`trim` returns the part of an object that is kept in memory, its metadata with name and versions included.
         Long lists are then read in pages, so that no more than a page of whole objects is in memory at once."""
         self.resource = resource
+        self.other_version: Resource | None = None
+        """The same kind in another version. It changes places with `resource` while that is not served."""
         self._trim = trim
         self._client = client
         self._clock = clock
@@ -171,6 +173,8 @@ class Informer:
             except (StatusError, Disconnected) as error:
                 self._failures += 1
                 self._has_failed = True
+                if isinstance(error, NotFound) and self.other_version:
+                    self.resource, self.other_version = self.other_version, self.resource
                 if _unknown_revision(error):
                     logger.info("watch of %s failed: %s; relisting", self.resource.qualified_name, error)
                     self._resource_version = ""

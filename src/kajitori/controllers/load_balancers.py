@@ -43,6 +43,15 @@ _WITHOUT_INGRESS = ", or turn off the built-in Ingress controller with `kajitori
 _BY_SERVICE = "service of any slice"
 _BY_PORT = "ports of a load balancer"
 _EVERY, _WAITING = "every", "waiting"
+_POOLS = (("metallb.io", "IPAddressPool"), ("cilium.io", "CiliumLoadBalancerIPPool"))
+"""While an object of these kinds exists, another load balancer assigns the addresses."""
+_POOL_CHECK_S = 60.0
+_TAKEN_OVER = {
+    "type": SERVED,
+    "status": "False",
+    "reason": "TakenOver",
+    "message": "another controller removed the addresses; to get them back, create the Service again",
+}
 _NAMED_MAX = 8
 """Addresses or annotations in one event."""
 
@@ -105,6 +114,14 @@ def was_served(service: Object) -> bool:
     return condition is not None and _listed(load_balancer_addresses(service)) == (
         condition["message"] if condition["status"] == "True" else ""
     )
+
+
+def _choose_reason(service: Object) -> str:
+    """Our addresses are restored once, as after a quick change of the type. Whoever removes them again takes over."""
+    before: str = (condition_of(service, SERVED) or {}).get("reason", "")
+    if load_balancer_addresses(service):
+        return before
+    return {"Served": "Restored", "Restored": "TakenOver", "TakenOver": "TakenOver"}.get(before, "Served")
 
 
 def _listed(addresses: Iterable[str]) -> str:
@@ -182,13 +199,20 @@ class LoadBalancerController(Controller):
             # Somebody else gave it an address.
             await self._write(service, service["status"]["loadBalancer"], None)
             return None
+        if (reason := _choose_reason(service)) == _TAKEN_OVER["reason"]:
+            await self._write(service, {}, _TAKEN_OVER)
+            return None
+        if not load_balancer_addresses(service) and (group := self._find_other_balancer()):
+            waiting = {**_TAKEN_OVER, "reason": "OtherLoadBalancer", "message": f"left to the address pools of {group}"}
+            await self._write(service, {}, waiting)
+            return _POOL_CHECK_S
         if message := "; ".join(self._ignored(service)):
             self._reported[key] = message
             if message != reported:
                 self.events.event(service, "Warning", "FieldsIgnored", message)
         addresses, problems = self._places(service)
         if addresses:
-            condition = {"type": SERVED, "status": "True", "reason": "Served", "message": _listed(addresses)}
+            condition = {"type": SERVED, "status": "True", "reason": reason, "message": _listed(addresses)}
         else:
             reason, message = problems[0] if problems else ("NoMachine", "no machine has pods of this Service")
             condition = {"type": SERVED, "status": "False", "reason": reason, "message": message}
@@ -198,6 +222,13 @@ class LoadBalancerController(Controller):
         ingress = [{"ip": address, "ipMode": "VIP"} for address in addresses]
         await self._write(service, {"ingress": ingress} if ingress else {}, condition)
         return None
+
+    def _find_other_balancer(self) -> str:
+        for group, kind in _POOLS:
+            resource = self.context.kinds.by_group_kind(group, kind)
+            if resource and (pools := self.context.kinds.cached(resource)) and pools.list():
+                return group
+        return ""
 
     def _machines(self, service: Object) -> list[Machine]:
         families = service["spec"].get("ipFamilies") or ["IPv4"]

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.errors import Invalid
+from kajitori.api.errors import AlreadyExists, Invalid
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import definitions
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
@@ -17,7 +17,7 @@ from kajitori.apiserver.customresources.definitions import CustomResourceDefinit
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.client.interface import PatchType
 from kajitori.testing.cluster import ControlPlane
-from tests.support.apiserver.included_crds import world
+from tests.support.apiserver.included_crds import alpha_release, world
 
 
 def during(scenario: Callable[[ControlPlane, CustomResourceDefinitions], Awaitable[None]]) -> None:
@@ -167,5 +167,31 @@ def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
         await plane.client.delete(kinds.REFERENCE_GRANT, "right", "other")
         await plane.virtual.advance(1)
         assert not may("secrets", "far", "other")
+
+    during(scenario)
+
+
+@pytest.mark.parametrize("patch_type", [PatchType.APPLY, PatchType.MERGE, None])
+def test_another_release_replaces_a_crd_unless_objects_would_be_lost(patch_type) -> None:
+    async def scenario(plane: ControlPlane, custom: CustomResourceDefinitions) -> None:
+        def install(crd):
+            if patch_type is None:
+                return plane.client.create(CRD, crd)
+            return plane.client.patch(CRD, crd["metadata"]["name"], crd, patch_type=patch_type, field_manager="user")
+
+        # Earlier releases stored these CRDs without managers.
+        await plane.client.patch(CRD, kinds.TCP_ROUTE.qualified_name, {"metadata": {"managedFields": [{}]}})
+        await custom.include(definitions())
+        for kind in (kinds.TLS_ROUTE, kinds.TCP_ROUTE):
+            await install(alpha_release(kind))
+            await custom.include(definitions())
+            assert (await plane.client.get(CRD, kind.qualified_name))["status"]["storedVersions"] == ["v1alpha2"]
+            assert (await plane.client.list(kinds.earlier_version(kind))).items == []
+            with pytest.raises(AlreadyExists):
+                await plane.client.create(CRD, alpha_release(kind))
+        made = await plane.client.create(kinds.HTTP_ROUTE, route(backendRefs=[WEB]))
+        with pytest.raises(Invalid, match="objects are stored in v1"):
+            await install(alpha_release(kinds.HTTP_ROUTE))
+        assert await plane.client.get(kinds.HTTP_ROUTE, "web", "default") == made
 
     during(scenario)

@@ -28,7 +28,7 @@ from kajitori.network.gateway.statuses import StatusUpdate
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.network.sync.single_objects import SingleObjects
 from kajitori.testing.cluster import ControlPlane
-from tests.support.apiserver.included_crds import world
+from tests.support.apiserver.included_crds import CRD, alpha_release, world
 from tests.support.network.fake_envoy import FakeEnvoy, held, hosts, install_fake_envoy
 from tests.support.network.gateways import POOL, conditions, gateway, grant, listener, of_route, route
 from tests.support.network.ingresses import compiled, key_pair, tls_secret
@@ -274,5 +274,18 @@ def test_a_field_without_effect_gets_an_event(tmp_path: Path, monkeypatch: pytes
         (event,) = (await plane.client.list(EVENT, "default")).items
         assert (event["involvedObject"]["kind"], event["reason"]) == ("Gateway", "FieldIgnored")
         assert event["message"] == "spec.infrastructure.labels is ignored: no objects are created for a Gateway"
+
+    during(tmp_path, monkeypatch, scenario)
+
+
+def test_routes_of_an_earlier_release_are_served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(plane: ControlPlane, _: Link) -> None:
+        await plane.client.create(CRD, alpha_release(kinds.TCP_ROUTE))
+        await make(plane, kinds.GATEWAY, gateway(listener("db", "TCP", 5432)))
+        earlier, rules = kinds.earlier_version(kinds.TCP_ROUTE), [{"backendRefs": [{"name": "db", "port": 5432}]}]
+        spec = {"parentRefs": route("db")["spec"]["parentRefs"], "rules": rules}
+        await make(plane, earlier, {"metadata": {"name": "db"}, "spec": spec})
+        (parent,) = (await plane.client.get(earlier, "db", "default"))["status"]["parents"]
+        assert ("Accepted", "True") in [(each["type"], each["status"]) for each in parent["conditions"]]
 
     during(tmp_path, monkeypatch, scenario)

@@ -17,6 +17,14 @@ async def no_webhook(*_: Any) -> Any:
     raise AssertionError
 
 
+def alpha_release(resource):
+    """The CRD of a kind as in a release that has it only in v1alpha2."""
+    (found,) = (each for each in definitions() if each["metadata"]["name"] == resource.qualified_name)
+    found["metadata"]["annotations"]["gateway.networking.k8s.io/channel"] = "experimental"
+    found["spec"]["versions"] = [{**found["spec"]["versions"][0], "name": "v1alpha2", "storage": True}]
+    return found
+
+
 @asynccontextmanager
 async def world() -> AsyncIterator[tuple[ControlPlane, CustomResourceDefinitions]]:
     async with ControlPlane() as plane:

@@ -25,3 +25,15 @@ BACKEND_TLS_POLICY = _kind("BackendTLSPolicy", "backendtlspolicies")
 ROUTES = (HTTP_ROUTE, GRPC_ROUTE, TLS_ROUTE, TCP_ROUTE, UDP_ROUTE)
 WITH_STATUS = (GATEWAY_CLASS, GATEWAY, LISTENER_SET, *ROUTES, BACKEND_TLS_POLICY)
 EVERY = (*WITH_STATUS, REFERENCE_GRANT)
+_EARLIER = {
+    GRPC_ROUTE: "v1alpha2",
+    TLS_ROUTE: "v1alpha2",
+    TCP_ROUTE: "v1alpha2",
+    UDP_ROUTE: "v1alpha2",
+    BACKEND_TLS_POLICY: "v1alpha3",
+}
+
+
+def earlier_version(resource: Resource) -> Resource | None:
+    """The kind in releases that lack its present version. The fields are the same."""
+    return _kind(resource.kind, resource.plural, version=_EARLIER[resource]) if resource in _EARLIER else None

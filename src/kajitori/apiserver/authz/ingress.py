@@ -80,6 +80,8 @@ class IngressAuthorizer:
 
     def _list(self, kind: Resource, namespace: str) -> Iterable[Object]:
         served = self._registry.by_path(kind.group, kind.version, kind.plural)
+        if served is None and (earlier := kinds.earlier_version(kind)):
+            return self._list(earlier, namespace)
         return self._objects.cached_list(served, namespace) if served else ()
 
     def _changed(self, event: str, ingress: Object) -> None:

@@ -9,7 +9,8 @@ from functools import partial
 
 from kajitori.api import resource as kept_names
 from kajitori.api.defaults.extensions import CLEANUP_FINALIZER
-from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.errors import Invalid, NotFound, StatusError
+from kajitori.api.field_errors import required
 from kajitori.api.kinds import apiextensions
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, namespace_of, set_condition
 from kajitori.api.patch import reset_fields
@@ -20,7 +21,7 @@ from kajitori.api.times import timestamp
 from kajitori.apiserver.customresources.conversion import Call, WebhookConversion
 from kajitori.apiserver.customresources.conversion_cache import Memory, Shown
 from kajitori.apiserver.customresources.definition_status import status_of
-from kajitori.apiserver.customresources.included import install
+from kajitori.apiserver.customresources.included import install, is_untouched
 from kajitori.apiserver.customresources.kinds import Kinds, kinds_of, schemas_of
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 from kajitori.apiserver.requests.interfaces import Objects
@@ -41,6 +42,11 @@ _PARALLEL = 16
 _FORGET = (kept_names.forget_kinds, reset_fields.forget_kinds, documents.forget_kinds)
 """Functions that drop cached kinds. A replaced kind may hold hundreds of megabytes, with its schema and compiled
 rules."""
+
+
+def _identity_of(definition: Object) -> tuple[str, str]:
+    """The fields that no update can change."""
+    return definition["spec"]["scope"], definition["spec"]["names"]["kind"]
 
 
 class CustomResourceDefinitions(RestHooks):
@@ -84,7 +90,35 @@ class CustomResourceDefinitions(RestHooks):
         for unsubscribe in self._leaving.values():
             unsubscribe()
 
+    def settle(self, obj: Object, old: Object | None) -> None:
+        """An included CRD gives way to a release without its storage version. `before_update` checks for objects."""
+        if old and is_untouched(old) and obj["spec"] != old["spec"]:
+            obj["status"]["storedVersions"] = [
+                each.get("name") for each in obj["spec"].get("versions") or () if each.get("storage")
+            ]
+
+    async def _keep_used_versions(self, new: Object, old: Object) -> None:
+        """Raises Invalid if the objects of an included CRD would become unreadable."""
+        await self._objects.caught_up()
+        used = old["status"]["storedVersions"] if any(self._objects.cached_list(self._stored_kind(old))) else []
+        if lost := sorted(set(used) - {each["name"] for each in new["spec"]["versions"]}):
+            reason = f"objects are stored in {lost[0]}: delete them, or install a release that has this version"
+            raise Invalid.of(CRD.group, CRD.kind, name_of(new), [required("spec.versions", reason)])
+        new["status"] = {
+            **old["status"],
+            "storedVersions": list(dict.fromkeys([*used, *new["status"]["storedVersions"]])),
+        }
+
+    async def _replace_included(self, new: Object, context: WriteContext) -> None:
+        """`kubectl create` and Helm replace an included CRD, if its objects stay readable."""
+        old = self._objects.cached(CRD, name_of(new))
+        if old and is_untouched(old) and not is_deleting(old) and _identity_of(new) == _identity_of(old):
+            await self._keep_used_versions(new, old)
+            context.replaces = int(old["metadata"]["resourceVersion"])
+            new["metadata"] |= {"uid": old["metadata"]["uid"], "generation": old["metadata"]["generation"] + 1}
+
     async def before_create(self, obj: Object, context: WriteContext) -> None:
+        await self._replace_included(obj, context)
         if not context.dry_run:
             self._accept(obj)
 
@@ -92,6 +126,8 @@ class CustomResourceDefinitions(RestHooks):
         if context.subresource or is_deleting(new):
             return
         if new["spec"] != old["spec"]:
+            if is_untouched(old):
+                await self._keep_used_versions(new, old)
             self._accept(new)
 
     def after_create(self, obj: Object) -> None:

@@ -17,6 +17,14 @@ from kajitori.apiserver.requests.interfaces import Objects
 log = logging.getLogger(__name__)
 
 WRITTEN_AS = "kajitori.io/written-as"
+_MANAGER = {
+    "manager": "kajitori",
+    "operation": "Update",
+    "apiVersion": CUSTOM_RESOURCE_DEFINITION.api_version,
+    "fieldsType": "FieldsV1",
+    "fieldsV1": {"f:metadata": {"f:annotations": {f"f:{WRITTEN_AS}": {}}}},
+}
+"""All other fields have no owner, so a server-side apply has no conflict. Without any manager, it would have one."""
 
 
 async def install(objects: Objects, wanted: Iterable[Object], written: Callable[[], None]) -> None:
@@ -36,18 +44,24 @@ async def _install(objects: Objects, definition: Object) -> bool:
     found = objects.cached(CUSTOM_RESOURCE_DEFINITION, name_of(definition))
     if found is None:
         try:
-            new = {**definition, "metadata": {**definition["metadata"], "annotations": marked}}
+            new = {
+                **definition,
+                "metadata": {**definition["metadata"], "annotations": marked, "managedFields": [_MANAGER]},
+            }
             await objects.create(CUSTOM_RESOURCE_DEFINITION, new)
         except AlreadyExists:
             return False
         return True
-    if is_untouched(found) and annotations_of(found)[WRITTEN_AS] != digest:
+    if is_untouched(found) and (
+        annotations_of(found)[WRITTEN_AS] != digest or not found["metadata"].get("managedFields")
+    ):
 
         def change(present: Object) -> Object:
             if not is_untouched(present):
                 return present
             annotations = {**annotations_of(present), **marked}
-            return {**present, "metadata": {**present["metadata"], "annotations": annotations}} | {
+            metadata = {"managedFields": [_MANAGER], **present["metadata"], "annotations": annotations}
+            return {**present, "metadata": metadata} | {
                 "spec": {"conversion": present["spec"]["conversion"], **definition["spec"]}
             }
 
@@ -57,7 +71,7 @@ async def _install(objects: Objects, definition: Object) -> bool:
 
 def is_untouched(found: Object) -> bool:
     """Whether a stored CRD is still what was written here."""
-    return annotations_of(found).get(WRITTEN_AS) == _digest(found["spec"])
+    return WRITTEN_AS in annotations_of(found) and annotations_of(found)[WRITTEN_AS] == _digest(found["spec"])
 
 
 def _digest(spec: Object) -> str:

@@ -237,11 +237,17 @@ async def _under_free_name(
 
 
 async def _commit(
-    backend: Backend, resource: Resource, namespace: str, name: str, value: bytes, origin: Origin | None
+    backend: Backend,
+    resource: Resource,
+    namespace: str,
+    name: str,
+    value: bytes,
+    origin: Origin | None,
+    replaces: int = ABSENT,
 ) -> int:
     """The revision of the new record. Raises AlreadyExists."""
     try:
-        return await put(backend, key_in_store(resource, namespace, name), value, ABSENT, origin)
+        return await put(backend, key_in_store(resource, namespace, name), value, replaces, origin)
     except Conflict as conflict:
         raise _taken(resource, name, conflict.current) from None
 
@@ -261,13 +267,13 @@ async def store(backend: Backend, resource: Resource, obj: Object, write: WriteC
         namespace = metadata.get("namespace", "")
         if write.dry_run:
             record = await backend.storage.read(key_in_store(resource, namespace, metadata["name"]))
-            if record is not None:
+            if record is not None and record.modified != write.replaces:
                 raise _taken(resource, metadata["name"], record)
             shown = (
                 await conversion.shown_value(resource, value, 0) if converts else shown_bytes(resource, value, 0, obj)
             )
             return shown.replace(b'"resourceVersion":"0",', b"", 1)
-        revision = await _commit(backend, resource, namespace, metadata["name"], value, write.origin)
+        revision = await _commit(backend, resource, namespace, metadata["name"], value, write.origin, write.replaces)
         committed = True
     finally:
         if not committed:

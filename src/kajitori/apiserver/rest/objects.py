@@ -72,7 +72,10 @@ class ObjectStore:
         if resource.default is not None:
             resource.default(obj)
         status = obj.get("status")
+        managers = obj["metadata"].get("managedFields")
         creating.prepare(self._backend, resource, obj, namespace)
+        if managers:
+            obj["metadata"]["managedFields"] = managers
         if status is not None and not obj.get("status"):
             obj["status"] = status
         generated = creating.generate_name(self._backend, obj["metadata"])

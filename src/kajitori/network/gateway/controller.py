@@ -76,6 +76,8 @@ class Gateways:
         self._clock = clock
         self._changed: Callable[[], None] = lambda: None
         self._informers = {resource: cache.informer(resource) for resource in kinds.EVERY}
+        for resource, informer in self._informers.items():
+            informer.other_version = informer.other_version or kinds.earlier_version(resource)
         self._namespaces = cache.informer(NAMESPACE)
         self._services = cache.informer(SERVICE)
         self._slices = ServiceSlices(cache)
@@ -292,8 +294,9 @@ class Gateways:
     async def _write(self, wanted: StatusUpdate) -> bool:
         try:
             new = {**wanted.document, "status": wanted.status}
-            new |= {"apiVersion": wanted.resource.api_version, "kind": wanted.resource.kind}
-            await self._client.update(wanted.resource, new, subresource="status")
+            served = self._informers[wanted.resource].resource
+            new |= {"apiVersion": served.api_version, "kind": served.kind}
+            await self._client.update(served, new, subresource="status")
         except (NotFound, Conflict):
             return True  # A newer state is on its way, and brings us back.
         except Invalid as error:  # Another attempt would only hold up the states of other objects.
