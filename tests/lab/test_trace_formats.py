@@ -82,6 +82,12 @@ def test_sacct_in_aligned_columns_is_rejected_with_the_right_command(tmp_path):
         load_trace(tmp_path, "   JobID   Submit\n-------- --------\n      70 2024-03+\n", format="sacct")
 
 
+def test_sacct_with_a_pipe_in_a_cell_is_rejected_with_the_right_command(tmp_path):
+    trace = "JobID|Constraints|Submit|Elapsed|AllocTRES\n2|intel|amd|2025-01-01T00:01:00|00:10:00|cpu=2\n"
+    with pytest.raises(lab.BadConfiguration, match=r":2: .* a cell contains '\|': export it with `sacct -aXP"):
+        load_trace(tmp_path, trace, format="sacct")
+
+
 def test_helios_has_totals_and_the_wait_is_no_run_time(tmp_path):
     trace = (
         "job_id,user,vc,gpu_num,cpu_num,node_num,state,submit_time,start_time,end_time,duration,queue\n"

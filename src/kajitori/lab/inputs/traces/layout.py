@@ -116,7 +116,9 @@ def _data(
             reason, expected = "wrong number of columns", "the header has" if layout.has_header else "should have"
             quote = "" if delimiter == BLANKS else f", and quote cells that contain {delimiter!r}"
             why = f"column {min(len(cells), width) + 1}: the row has {len(cells)} columns and {expected} {width}: "
-            why += f"complete or remove the row{quote}"
+            # The programs that separate cells with a pipe, such as sacct, never quote one.
+            has_raw_pipe = delimiter == "|" and layout.fix and len(cells) > width
+            why += f"a cell contains '|': {layout.fix}" if has_raw_pipe else f"complete or remove the row{quote}"
         elif first.replace(" ", "").rstrip(":") in _TOTALS:
             reason, why = "row of totals", f"column 1: {cells[0]!r} looks like a row of totals: remove it"
         else:
