@@ -1,11 +1,13 @@
 """`[files]` places files as `COPY` in a Dockerfile does."""
 
+import os
 import tarfile
 from pathlib import Path
 
 import pytest
 
 from kajitori.images.files import write_files_layer
+from kajitori.images.spec import ImageDefinition
 from kajitori.kit.errors import CommandError
 
 PACKAGES = {"./usr/bin": "directory", "./usr/bin/dash": "file", "./tmp": "directory", "./run": "directory"}
@@ -74,3 +76,16 @@ def test_two_files_with_one_target_are_reported(tmp_path: Path) -> None:
 def test_an_impossible_target_is_rejected(tmp_path: Path, source: str, target: str, reason: str) -> None:
     with pytest.raises(CommandError, match=reason):
         layer(tmp_path, (source, target))
+
+
+@pytest.mark.parametrize(
+    ("user", "umask", "mode"), [("1000", 0o077, 0o644), ("1000", 0o022, 0o600), ("0:0", 0o077, 0o600)]
+)
+def test_only_what_the_umask_hid_from_the_images_user_becomes_readable(tmp_path, user, umask, mode):
+    (tmp_path / "file").touch(0o600)
+    before = os.umask(umask)
+    unmasked = ImageDefinition(name="a", user=user).unmasked
+    os.umask(before)
+    write_files_layer([(tmp_path / "file", "/file")], None, tmp_path / "files.tar", unmasked)
+    with tarfile.open(tmp_path / "files.tar") as made:
+        assert made.getmember("file").mode == mode

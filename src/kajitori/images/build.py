@@ -53,7 +53,7 @@ def _build(definition: ImageDefinition, cache: Path, built: Path) -> None:
         layers = [Layer.of(packages)] if packages else []
         if definition.files:
             files = Path(scratch) / "files.tar"
-            _warn(definition.name, write_files_layer(definition.files, packages, files))
+            _warn(definition.name, write_files_layer(definition.files, packages, files, definition.unmasked))
             layers.append(Layer.of(files))
         if not layers:
             raise CommandError(f"image {definition.name} is empty: give it `packages` or [files]")

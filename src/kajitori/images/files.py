@@ -86,8 +86,11 @@ class _Tree:
         return name
 
 
-def write_files_layer(files: Iterable[tuple[Path, str]], packages: Path | None, output: Path) -> list[str]:
-    """Files belong to root and keep their modes; equal files give equal bytes. Returns warnings."""
+def write_files_layer(
+    files: Iterable[tuple[Path, str]], packages: Path | None, output: Path, unmasked: int = 0
+) -> list[str]:
+    """Files belong to root and keep their modes, plus those bits of `unmasked` that their owner has. Equal files give
+    equal bytes. Returns warnings."""
     tree, warnings = _Tree(packages), []
     added: dict[str, Path] = {}
     with tarfile.open(output, "w") as layer:
@@ -96,7 +99,7 @@ def write_files_layer(files: Iterable[tuple[Path, str]], packages: Path | None, 
                 is_into = not source.is_dir() and (target.endswith("/") or tree.resolve(target) in tree.directories)
                 start = posixpath.join(target, source.name) if is_into else target
                 for path, relative in walk(source):
-                    name = _add(layer, tree, path, posixpath.join(start, relative) if relative else start)
+                    name = _add(layer, tree, path, posixpath.join(start, relative) if relative else start, unmasked)
                     if name in added:
                         warnings.append(f"{path} replaces {added[name]} at /{name}")
                     if name:
@@ -107,7 +110,7 @@ def write_files_layer(files: Iterable[tuple[Path, str]], packages: Path | None, 
     return warnings + [f"/{name} is a link to {tree.links[name]}, which is not in the image" for name in dangling]
 
 
-def _add(layer: tarfile.TarFile, tree: _Tree, path: Path, target: str) -> str:
+def _add(layer: tarfile.TarFile, tree: _Tree, path: Path, target: str, unmasked: int) -> str:
     """The name of the new entry; empty for a directory and for a socket."""
     mode = os.lstat(path).st_mode
     name = tree.place(target, is_directory=stat.S_ISDIR(mode))
@@ -116,6 +119,7 @@ def _add(layer: tarfile.TarFile, tree: _Tree, path: Path, target: str) -> str:
         return ""
     entry = layer.gettarinfo(path, name)
     entry.uid = entry.gid = entry.mtime = 0
+    entry.mode |= (entry.mode >> 6 & 0o7) * 0o011 & unmasked
     entry.uname = entry.gname = "root"
     if entry.isreg():
         with path.open("rb") as content:

@@ -10,6 +10,7 @@ entrypoint = ["node", "/app/server.js"]
 """
 
 import hashlib
+import os
 import posixpath
 import re
 import shlex
@@ -71,10 +72,16 @@ class ImageDefinition:
         return _digest(_LAYER_REVISION, self.suite, *sorted(self.packages), *self.run)
 
     @property
+    def unmasked(self) -> int:
+        """The permissions that the umask has kept from a checkout's files, and that a user other than root needs."""
+        os.umask(umask := os.umask(0o077))
+        return 0 if self.user.partition(":")[0] in ("", "0", "root") else umask & 0o055
+
+    @property
     def digest(self) -> str:
         """Names the whole image, including the contents of its files."""
         contents = (part for source, target in self.files for part in _contents(source, target))
-        return _digest(self.packages_digest, repr(self.config()), self.name, *contents)
+        return _digest(self.packages_digest, repr(self.config()), self.name, oct(self.unmasked), *contents)
 
     def config(self) -> dict[str, Any]:
         """The object `config` of the OCI image configuration."""
