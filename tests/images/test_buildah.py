@@ -119,3 +119,16 @@ def test_an_export_with_cached_layers_equals_one_without(context, monkeypatch):
     assert blobs("two") == incremental
     assert destinations == ["dir", "oci", "dir"]
     assert all(name.endswith(digest) for name, digest in incremental.items() if name.startswith("blobs/"))
+
+
+def test_the_empty_parents_of_a_mount_point_are_removed_and_later_steps_stay_cached(context, capsys):
+    mounts = " ".join(f"--mount=type=cache,target=/{parent}/.cache/pip" for parent in ("new", "old", "used"))
+    dockerfile = f"{SHELL}WORKDIR /old\nWORKDIR /\nRUN {mounts} echo > /used/file\nRUN echo > /later"
+    for cached in (0, 2):
+        names = {name for name in files_of(built(context, dockerfile)) if name.startswith(("new", "old", "used"))}
+        assert (names, capsys.readouterr().err.count("(cached)")) == ({"old", "used", "used/file"}, cached)
+
+
+def test_a_later_stage_sees_the_variable_and_not_the_argument_of_the_same_name(context):
+    dockerfile = f"{SHELL}ENV MODE=env\nARG MODE=arg OTHER=arg\nFROM shell\nRUN echo $MODE $OTHER > /out"
+    assert files_of(built(context, dockerfile))["out"].content == b"env arg\n"

@@ -46,6 +46,7 @@ class BuildahBuilder:
             request.build_args, secrets, request.platform or Platform.of_host(), buildah.version, find, warn
         )
         with buildah.exclusively():
+            buildah.prefer_overlay()
             buildah.trim()
             stage = plan(request.outline, request.target, inputs)
             shutil.rmtree(directory, ignore_errors=True)

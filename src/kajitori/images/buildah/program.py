@@ -9,7 +9,7 @@ import resource
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -31,6 +31,16 @@ for pattern in sys.argv[1:]:
     paths = glob.glob(pattern, include_hidden=True)
     print("none" if not paths else "directory" if os.path.isdir(paths[0]) else "file")
 """
+_REMOVE_EMPTY = """
+import contextlib, os, sys
+os.chroot(os.environ["ROOT"])
+for path in sys.argv[1:]:
+    with contextlib.suppress(OSError):
+        os.rmdir(path)
+        print(path)
+"""
+_DOCKER_CAPABILITIES = {"CAP_NET_RAW": 13, "CAP_MKNOD": 27, "CAP_AUDIT_WRITE": 29}
+"""Those that RUN has with BuildKit, but not by buildah's default, with their numbers."""
 
 
 class Buildah:
@@ -38,13 +48,29 @@ class Buildah:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self._command = ("buildah", f"--root={directory / 'storage'}", f"--runroot={directory / 'run'}")
+        self._command: tuple[str, ...] = (
+            "buildah",
+            f"--root={directory / 'storage'}",
+            f"--runroot={directory / 'run'}",
+        )
         if shutil.which("buildah") is None:
             raise CommandError(f"buildah, which builds Dockerfiles, is missing: {install_command('buildah')}")
         found = re.search(r"(\d+)\.(\d+)", self.run("--version"))
         self.version = (int(found[1]), int(found[2])) if found else (0, 0)
         if self.version < VERSION_MIN:
             raise CommandError(f"buildah {dotted(self.version)} is too old: install {dotted(VERSION_MIN)} or newer")
+
+    def prefer_overlay(self) -> None:
+        """Without root, buildah's default is vfs, which copies the whole image for each step."""
+        if not os.geteuid() or os.environ.get("STORAGE_DRIVER"):
+            return
+        storage, with_overlay = self.directory / "storage", (*self._command, "--storage-driver=overlay")
+        if subprocess.run((*with_overlay, "images"), capture_output=True, check=False).returncode:
+            self._command = (*self._command, "--storage-driver=vfs")
+            return
+        self._command = with_overlay
+        if earlier_cache := list(map(str, storage.glob("vfs*"))):
+            self.run("unshare", "--", "rm", "-rf", *earlier_cache)
 
     def run(self, *arguments: str) -> str:
         done = subprocess.run((*self._command, *arguments), capture_output=True, text=True, check=False)
@@ -55,7 +81,15 @@ class Buildah:
     def build(self, context: Path, options: Sequence[str], show: Callable[[bytes], None]) -> bool:
         """Returns whether the build succeeded. `show` gets each line of its output."""
         # The host's network needs no CNI configuration or firewall rules.
-        fixed = ("--layers", "--format=docker", "--network=host", "--force-rm", "--pull=never", *_limits())
+        fixed = (
+            "--layers",
+            "--format=docker",
+            "--network=host",
+            "--force-rm",
+            "--pull=never",
+            *_limits(),
+            *_capabilities(),
+        )
         command = (*self._command, "build", *fixed, *options, str(context))
         with subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
@@ -89,12 +123,21 @@ class Buildah:
         """Those of the absolute paths that the image has, and whether each is a directory. The `wildcards` are Go's."""
         patterns = [_python_pattern(path) if wildcards else glob.escape(path) for path in paths]
         with self.container(image_id) as name:
-            check = (sys.executable, "-I", "-S", "-c", _EXISTING, *patterns)
-            if os.geteuid():
-                found = self.run("unshare", f"--mount=ROOT={name}", "--", *check)
-            else:
-                found = subprocess.check_output(check, env=os.environ | {"ROOT": self.run("mount", name)}, text=True)
+            found = self._run_on_files(name, _EXISTING, patterns)
         return {path: kind == "directory" for path, kind in zip(paths, found.split(), strict=True) if kind != "none"}
+
+    def remove_empty_directories(self, image_id: str, paths: Collection[str]) -> str:
+        """Returns the ID of the resulting image, which is the same in each build, so that later steps stay cached."""
+        with self.container(image_id) as name:
+            if not self._run_on_files(name, _REMOVE_EMPTY, sorted(paths, reverse=True)):
+                return image_id
+            return self.run("commit", "--quiet", "--timestamp=0", "--format=oci", name)
+
+    def _run_on_files(self, container: str, script: str, arguments: Sequence[str]) -> str:
+        command = (sys.executable, "-I", "-S", "-c", script, *arguments)
+        if os.geteuid():
+            return self.run("unshare", f"--mount=ROOT={container}", "--", *command)
+        return subprocess.check_output(command, env=os.environ | {"ROOT": self.run("mount", container)}, text=True)
 
     def diff_ids(self, image_id: str) -> list[str]:
         """The digests of an image's uncompressed layers."""
@@ -128,6 +171,12 @@ class Buildah:
 
 def _python_pattern(pattern: str) -> str:
     return re.sub(r"\\(.)|\[\^", lambda found: glob.escape(found[1]) if found[1] else "[!", pattern)
+
+
+def _capabilities() -> list[str]:
+    """As far as this process may have them. In a user namespace, it may have all."""
+    bounding = int(Path("/proc/self/status").read_text().partition("CapBnd:")[2].split()[0], 16)
+    return [f"--cap-add={name}" for name, bit in _DOCKER_CAPABILITIES.items() if os.geteuid() or bounding >> bit & 1]
 
 
 def _limits() -> Iterator[str]:

@@ -4,6 +4,7 @@ import hashlib
 import json
 import posixpath
 from collections.abc import Callable, Collection, Sequence
+from pathlib import PurePosixPath
 
 from kajitori.images.buildah.script import Script, Workspace, exec_form, flag
 from kajitori.images.dockerfile.context import Context, tree_digest
@@ -28,8 +29,11 @@ def add_run(
     options = [_options(workspace, mount, context, built, inputs) for mount in mounts if mount.target]
     script.enter(step.directory, step.user, origin)
     script.set_environment(step.environment, origin)
-    if options and workspace.buildah.version < KEEPS_TARGETS_SINCE:
-        options += _protect_targets(script, options)
+    targets = [PurePosixPath(each["target"]) for each in options]
+    mount_points = {str(path) for target in targets for path in (target, *target.parents[:-1])}
+    existing = script.existing_paths(sorted(mount_points)) if options else {}
+    if workspace.buildah.version < KEEPS_TARGETS_SINCE:
+        options += _protect_targets(workspace, options, existing)
     if step.script:
         file = workspace.new_directory() / "script"
         file.write_text(step.script[1], encoding="utf-8", errors="surrogateescape")
@@ -46,6 +50,9 @@ def add_run(
     # A part mounts each image once, so later steps would see what this one writes to it.
     if not step.has_network or any(mount.origin and mount.is_writable for mount in mounts):
         script.build(*(() if step.has_network else ("--network=none",)))
+    # The runtime creates missing mount points and their parents for root. BuildKit removes them afterwards.
+    if created := mount_points - {*existing, step.directory}:
+        script.remove_empty_directories(created)
 
 
 def _options(
@@ -78,13 +85,15 @@ def _options(
     return options | access | {"source": workspace.source(copy)} | ({} if {"Z", "relabel"} & set(given) else {"z": ""})
 
 
-def _protect_targets(script: Script, mounts: Sequence[dict[str, str]]) -> list[dict[str, str]]:
+def _protect_targets(
+    workspace: Workspace, mounts: Sequence[dict[str, str]], existing: Collection[str]
+) -> list[dict[str, str]]:
     """Mount at existing targets through symbolic links, which the runtime follows but buildah's deletion does not.
     Returns the mount with those links."""
-    workspace, targets = script.workspace, [mount["target"] for mount in mounts]
+    targets = [mount["target"] for mount in mounts]
     # The deletion is relative to buildah's storage. With that in /root/.cache, a mount there deletes the whole image.
     misread = f"/{workspace.buildah.directory.resolve().parts[1]}/"
-    protected = {*script.existing_paths(targets), *(target for target in targets if f"{target}/".startswith(misread))}
+    protected = {target for target in targets if target in existing or f"{target}/".startswith(misread)}
     if not protected:
         return []
     links = workspace.new_directory()

@@ -3,7 +3,7 @@
 import hashlib
 import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
@@ -110,6 +110,9 @@ class Script:
     def existing_paths(self, paths: Sequence[str]) -> dict[str, bool]:
         """Those of the paths that exist after the steps so far, and whether each is a directory."""
         return self.workspace.buildah.existing_paths(self.build(), paths)
+
+    def remove_empty_directories(self, paths: Collection[str]) -> None:
+        self._image = self.workspace.buildah.remove_empty_directories(self.build(), paths)
 
     def build(self, *flags: str) -> str:
         """Build the instructions that were added since the last call. Returns the image's ID."""

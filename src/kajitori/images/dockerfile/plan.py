@@ -100,7 +100,7 @@ class _Planner:
             name = self._outline.expand(section.base)
             earlier = self._outline.index_of(name, index)
             base = self._image(name, platform) if earlier is None else self.stage(earlier)
-        stage = Stage(base, deepcopy(base.document), dict(base.environment))
+        stage = Stage(base, deepcopy(base.document), base.environment | environment_of(base.config))
         for text in stage.config.pop("OnBuild", None) or ():
             for trigger in parse(self._path, text).instructions:
                 self._apply(replace(trigger, line=section.start.line), stage, index, platform)
