@@ -59,7 +59,9 @@ def _directive(module: str, name: str) -> str:
     value = getattr(importlib.import_module(module), name)
     if isinstance(value, type):
         foreign = ", ".join(base.__name__ for base in value.__mro__ if not base.__module__.startswith("kajitori"))
-        return f".. autoclass:: {module}.{name}\n   :members:\n   :inherited-members: {foreign}\n\n"
+        # Another package may export the class too, and the index takes each class once.
+        index = "" if value.__module__.startswith(module) else "   :no-index:\n"
+        return f".. autoclass:: {module}.{name}\n   :members:\n   :inherited-members: {foreign}\n{index}\n"
     if hasattr(value, "__wrapped__") or hasattr(value, "__code__"):
         return f".. autofunction:: {module}.{name}\n\n"
     return f".. py:data:: {module}.{name}\n\n"
