@@ -67,8 +67,8 @@ def test_arguments_reach_run_and_later_stages_but_not_the_image():
         UNDECLARED="u",
     )
     assert stage.config["Env"] == ["BASE=1", f"PATH={DEFAULT_PATH}", "A=1", "B=", "old=1  form"]
-    arguments = {"GLOBAL": "g", "GIVEN": "yes", "TARGETARCH": "arm64", "A": "2"}
-    assert stage.steps[0].environment == {"BASE": "1", "PATH": DEFAULT_PATH, "B": "", "old": "2  form"} | arguments
+    arguments = {"GLOBAL": "g", "GIVEN": "yes", "TARGETARCH": "arm64", "A": "1"}
+    assert stage.steps[0].environment == {"BASE": "1", "PATH": DEFAULT_PATH, "B": "", "old": "1  form"} | arguments
 
 
 def test_the_configuration_is_that_of_docker():
