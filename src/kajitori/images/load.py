@@ -17,6 +17,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
 from kajitori.images.archive_input import plain_tar, shown, write_missing
+from kajitori.images.engines import name_in_pods, names_image, save_image
 from kajitori.images.image_users import listed, nodes_having, pods_and_nodes, pods_with_old_image
 from kajitori.images.node_images import NodeImages, local_nodes
 from kajitori.images.platforms import Platform
@@ -48,14 +49,25 @@ def load_images(data_dir: Path, archives: Sequence[Path]) -> None:
     nodes = nodes_to_load_into(data_dir)
     before = {image.name: image.digest for image in nodes[0].images()}
     with ExitStack() as stack:
-        sources = {archive: plain_tar(archive, data_dir, stack) for archive in dict.fromkeys(archives)}
+        sources = {archive: _open(archive, data_dir, stack) for archive in dict.fromkeys(archives)}
         for archive, source in sources.items():
             _check(archive, source)
         jobs = [(node, archive, source) for node in nodes for archive, source in sources.items()]
         pool = stack.enter_context(ThreadPoolExecutor(LOADS_AT_ONCE))
         for (node, archive, _), names in zip(jobs, pool.map(lambda job: _load(data_dir, *job), jobs), strict=True):
+            if names_image(archive) and names and names[0].startswith(f"localhost/{archive}"):
+                node.tag(names[0], name_in_pods(str(archive)))
             progress(f"{node.node}: loaded {', '.join(names) or f'{shown(archive)}, which names no image'}")
     _report_replaced(Layout(data_dir), nodes, before)
+
+
+def _open(archive: Path, directory: Path, stack: ExitStack) -> Path:
+    if not names_image(archive):
+        return plain_tar(archive, directory, stack)
+    saved = stack.enter_context(tempfile.TemporaryFile(dir=directory))  # noqa: SIM115 - the stack closes it
+    path = Path(f"/proc/self/fd/{saved.fileno()}")
+    save_image(str(archive), path)
+    return path
 
 
 def _check(archive: Path, source: Path) -> None:

@@ -81,6 +81,9 @@ class NodeImages:
     def remove(self, *names: str) -> None:
         self._ctr("images", "remove", "--sync", *names)
 
+    def tag(self, name: str, new_name: str) -> None:
+        self._ctr("images", "tag", "--force", name, new_name)
+
     def export(self, output: IO[bytes], *names: str) -> None:
         self._ctr("images", "export", "-", *names, output=output)
 

@@ -17,7 +17,7 @@ from kajitori.images.options import DockerfileOptions
     cls=Group,
     examples=(
         "kajitori image build . -t web:1 --load",
-        "docker save web:1 | kajitori image load -",
+        "kajitori image load web:1",
     ),
 )
 def image() -> None:
@@ -60,12 +60,12 @@ def build(data_dir: Path, source: Path, load: bool, output: Path | None, **more:
 @image.command()
 @data_dir_option
 @click.argument(
-    "archives", nargs=-1, required=True, type=click.Path(path_type=Path, exists=True, dir_okay=False, allow_dash=True)
+    "archives", nargs=-1, required=True, type=click.Path(path_type=Path, allow_dash=True), metavar="NAME|FILE..."
 )
 def load(data_dir: Path, archives: tuple[Path, ...]) -> None:
-    """Load OCI or Docker archives into this machine's nodes.
+    """Load images of Docker or Podman, or archives, into this machine's nodes.
 
-    `-` reads an archive from standard input. It may be compressed with gzip, bzip2, xz or zstd.
+    A FILE is an OCI or Docker archive, or `-` for standard input. It may be compressed with gzip, bzip2, xz or zstd.
     """
     require_linux("image load")
     from kajitori.images.load import load_images
