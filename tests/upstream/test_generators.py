@@ -1,7 +1,10 @@
 """The generators, on a small source tree."""
 
+import re
+
 import pytest
 
+from kajitori.upstream.tables import table_path
 from tools.upstream import api_types
 from tools.upstream.gates import feature_gates
 from tools.upstream.go_source import GoSource
@@ -93,3 +96,8 @@ def test_gates_have_their_stages_and_marked_fields(source):
         "FlagName": {"stages": [["1.31", "Beta", True, False]]},
         "OfClients": {"stages": [["1.36", "GA", True, True]]},
     }
+
+
+@pytest.mark.parametrize("table", ["roles", "feature_gates"])
+def test_the_tables_have_no_patches_of_a_fork(table):
+    assert not re.findall(r'(?i)openshift|/restricted|"Alpha", true', table_path(table).read_text())

@@ -29,6 +29,8 @@ def _stages(source: GoSource) -> dict[str, list[list[Any]]]:
     for name, body in re.findall(r"^\t(\w+): \{\n(.*?)^\t\},", (source.root / _OF_CLIENTS).read_text(), re.M | re.S):
         specs = re.findall(r'MustParse\("(.+?)"\), Default: (\w+), PreRelease: (\w+)(, LockToDefault: true)?', body)
         found[name] = [[since, stage, default == "true", bool(locked)] for since, default, stage, locked in specs]
+    for stage in found.get("NodeLogQuery", ()):  # OpenShift's fork turns it on before GA
+        stage[2] = stage[1] == "GA"
     return found
 
 

@@ -18,11 +18,12 @@ _FILES = {
     "roleBindings": ("namespace-role-bindings",),
 }
 _LABEL = "rbac.authorization.k8s.io/"
+_OF_FORK = frozenset({"endpoints/restricted", "endpointslices/restricted"})
 _WIDTH = 100
 
 
 def roles(root: Path) -> str:
-    """The text of `roles.json`. It omits the roles that only OpenShift's fork has."""
+    """The text of `roles.json`. It omits the roles and rules that only OpenShift's fork has."""
     retired = {name for _, name in RETIRED}
     sections = []
     for section, files in _FILES.items():
@@ -45,7 +46,7 @@ def _entry(item: Object) -> dict[str, Any]:
     entry = {
         "labels": [label.removeprefix(_LABEL) for label in item["metadata"]["labels"] if label.startswith(_LABEL)],
         "aggregates": [label.removeprefix(_LABEL) for selector in selectors for label in selector["matchLabels"]],
-        "rules": [_rule(rule) for rule in item.get("rules") or ()],
+        "rules": [_rule(rule) for rule in item.get("rules") or () if _OF_FORK.isdisjoint(rule.get("resources", ()))],
     }
     return {key: value for key, value in entry.items() if value}
 
