@@ -12,6 +12,7 @@ from kajitori.client.kubeconfig import (
     Impersonation,
     KubeconfigError,
     read_kubeconfig,
+    read_static_kubeconfig,
     read_user_kubeconfig,
     write_kubeconfig,
 )
@@ -57,6 +58,7 @@ def inline(tmp_path: Path) -> Path:
     "access",
     [
         ACCESS,
+        ClusterAccess(server="https://a", proxy_url="socks5://b:1", disable_compression=True),
         ClusterAccess(server="http://a:1", token="secret"),
         ClusterAccess(server="http://a:1", username="u", password="p"),
         ClusterAccess(server="http://a:1", token="t", impersonated=Impersonation("jane")),
@@ -70,7 +72,7 @@ def inline(tmp_path: Path) -> Path:
 def test_kubeconfig_round_trips(tmp_path: Path, access: ClusterAccess):
     path = tmp_path / "deep" / "kubeconfig"
     write_kubeconfig(path, access)
-    assert read_kubeconfig(path) == access
+    assert read_static_kubeconfig(path) == access
 
 
 def test_only_the_owner_may_read_it(tmp_path: Path):
@@ -85,7 +87,7 @@ def test_only_the_owner_may_read_it(tmp_path: Path):
 def test_files_are_beside_the_kubeconfig_and_tokens_stay_text(inline: Path):
     access = read_kubeconfig(inline)
     assert access.certificate_authority == b"authority"
-    assert (access.token, access.token_file) == ("0123", "")
+    assert (access.token, access.token_file) == ("0123", str(inline.with_name("elsewhere")))
     assert access.tls_server_name == "kubernetes"
 
 
@@ -121,8 +123,9 @@ def test_secrets_do_not_show_in_logs():
 def test_invalid_kubeconfig_reports_the_reason(tmp_path: Path, text: str, message: str):
     path = tmp_path / "config"
     path.write_text(text)
+    (tmp_path / "ca.pem").touch()
     with pytest.raises(KubeconfigError, match=message):
-        read_kubeconfig(path)
+        read_static_kubeconfig(path)
 
 
 @pytest.mark.parametrize("word", ["true", "True", "yes", "on", "y"])

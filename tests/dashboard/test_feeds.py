@@ -7,11 +7,12 @@ import orjson
 import pytest
 
 from kajitori.api.errors import Expired, ServiceUnavailable, Unauthorized
+from kajitori.client.credential_provider import RENEWAL_PAUSE_S
 from kajitori.client.kubeconfig import read_kubeconfig, read_user_kubeconfig
 from kajitori.dashboard import log_feed, row_feed, usage
 from kajitori.dashboard.health import health_of
 from kajitori.dashboard.params import Params
-from kajitori.dashboard.remote import RENEWAL_PAUSE_S, RemoteCluster
+from kajitori.dashboard.remote import RemoteCluster
 from kajitori.kit.clock import VirtualClock
 
 

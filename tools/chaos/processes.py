@@ -16,7 +16,7 @@ from pathlib import Path
 from kajitori.api.errors import AlreadyExists, Conflict, StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.cluster.datadir.layout import Layout
@@ -156,7 +156,7 @@ def kill(layout: Layout, name: str) -> None:
 
 async def _live(layout: Layout, steps: int, seed: int) -> list[str]:
     def connect() -> HttpClient:
-        return HttpClient(read_kubeconfig(layout.kubeconfig), SystemClock())
+        return DirectClient(read_kubeconfig(layout.kubeconfig), SystemClock())
 
     names = [*map(worker_name, range(1, WORKERS + 1)), "apiserver"]
     random.Random(seed).shuffle(names)

@@ -30,7 +30,7 @@ import dns.rcode
 
 from kajitori.api.kinds.core import CONFIG_MAP, SERVICE
 from kajitori.client.cache import Cache
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import Client
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
@@ -134,7 +134,7 @@ async def differences(program: str, client: Client, case: Case, counts: Counter[
 
 async def compare(program: str, kubeconfig: Path, seed: int, cases: int) -> Counter[str]:
     """The numbers of responses that agree, that differ, and that are invalid from CoreDNS."""
-    client = HttpClient(read_kubeconfig(kubeconfig), SystemClock())
+    client = DirectClient(read_kubeconfig(kubeconfig), SystemClock())
     counts: Counter[str] = Counter()
     async with contextlib.AsyncExitStack() as stack:
         stack.push_async_callback(client.close)

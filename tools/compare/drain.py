@@ -19,7 +19,7 @@ from typing import Any
 from unittest import mock
 
 from kajitori.client.cache import Cache
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.services import run_until
@@ -41,7 +41,7 @@ def _simulator(kubeconfig: Path) -> Iterator[None]:
 
     async def simulate() -> None:
         clock = SystemClock()
-        client = HttpClient(read_kubeconfig(kubeconfig), clock)
+        client = DirectClient(read_kubeconfig(kubeconfig), clock)
         cache = Cache(client, clock)
         await run_until(stopping, cache.run(), SimulatedNodes(SimConfig(nodes=0), client, cache, clock).run())
         await client.close()

@@ -5,28 +5,22 @@ server.apply(Path("app.yaml").read_text())
 server.get("deployment", "web")["status"]
 """
 
-import http.client
 import json
-import os
-import ssl
-import threading
 import time
 from collections.abc import Mapping
 from typing import Any
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import urlencode
 
 from kajitori.api.manifests import Manifests, objects_in
 from kajitori.api.resource import Resource
+from kajitori.client.blocking_transport import BlockingTransport
 from kajitori.client.credentials import impersonation_headers
 from kajitori.client.kinds import DISCOVERY, Kind, named, parse_group, to_kind
 from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.kit.files import private_copy
-from kajitori.kit.system.sockets import is_readable
 
 _KIND_SERVED_WITHIN_S = 10.0
 """The time to wait for a kind whose CRD has just been created."""
 _POLL_INTERVAL_S = 0.02
-TIMEOUT_S = 60.0
 __tracebackhide__ = True
 """Keeps pytest from printing the arguments of these functions, which may be Secrets."""
 
@@ -46,11 +40,8 @@ class BlockingClient:
         """`headers` are sent with every request."""
         self.access = access
         self._headers = {**impersonation_headers(access), **(headers or {})}
-        self._url = urlsplit(access.server)
-        self._context = _context_of(access) if self._url.scheme == "https" else None
+        self._transport = BlockingTransport(access)
         self._kinds: list[Resource] = []
-        self._connections: dict[tuple[int, int], http.client.HTTPConnection] = {}
-        """The connections by process and thread."""
 
     # --- requests
 
@@ -60,54 +51,16 @@ class BlockingClient:
         """Send any request. Return the decoded response, or its text if it is not JSON. Raises ApiFailure, or OSError
         if there is no response."""
         headers = {**self._headers, "Accept": accept or "application/json", "Content-Type": content_type}
-        if self.access.token:
-            headers["Authorization"] = f"Bearer {self.access.token}"
-        data = None if body is None else json.dumps(body).encode()
-        response, text = self._exchange(method, path, data, headers)
-        is_json = "json" in (response.headers.get("Content-Type") or "")
+        response = self._transport.request(method, path, b"" if body is None else json.dumps(body).encode(), headers)
+        text, is_json = response.body, "json" in response.headers.get("content-type", "")
         reply = json.loads(text) if is_json and text else text.decode(errors="replace")
         if response.status >= 400:
             raise ApiFailure(response.status, reply if isinstance(reply, dict) else {"message": reply})
         return reply
 
-    def _exchange(
-        self, method: str, path: str, data: bytes | None, headers: Mapping[str, str | tuple[str, ...]]
-    ) -> tuple[http.client.HTTPResponse, bytes]:
-        """A GET is repeated once, because the server may close an idle connection at any moment."""
-        for is_last in (method != "GET", True):
-            connection = self._connection()
-            try:
-                connection.putrequest(method, path)
-                for name, values in {**headers, "Content-Length": str(len(data or b""))}.items():
-                    for value in (values,) if isinstance(values, str) else values:
-                        connection.putheader(name, value)
-                connection.endheaders(data)
-                response = connection.getresponse()
-                return response, response.read()
-            except (OSError, http.client.HTTPException):
-                connection.close()
-                if is_last:
-                    raise
-        raise AssertionError("the last attempt returns or raises")
-
-    def _connection(self) -> http.client.HTTPConnection:
-        key = (os.getpid(), threading.get_ident())
-        found = self._connections.get(key)
-        if found is None:
-            host, port = self._url.hostname or "", self._url.port
-            if self._context is None:
-                found = http.client.HTTPConnection(host, port, timeout=TIMEOUT_S)
-            else:
-                found = http.client.HTTPSConnection(host, port, timeout=TIMEOUT_S, context=self._context)
-            self._connections[key] = found
-        elif found.sock is not None and is_readable(found.sock):
-            found.close()  # the server has closed it; the request opens it again
-        return found
-
     def close(self) -> None:
         """Close the connections of all threads; the next request opens another."""
-        for connection in list(self._connections.values()):
-            connection.close()
+        self._transport.close()
 
     # --- kinds
 
@@ -166,13 +119,3 @@ class BlockingClient:
         query = urlencode({"fieldManager": manager, "force": "true"})
         applied: dict[str, Any] = self.request("PATCH", f"{path}?{query}", obj, "application/apply-patch+yaml")
         return applied
-
-
-def _context_of(access: ClusterAccess) -> ssl.SSLContext:
-    context = ssl.create_default_context(cadata=access.certificate_authority.decode() or None)
-    if access.insecure_skip_tls_verify:
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    if access.client_certificate:
-        with private_copy(access.client_certificate + access.client_key) as pair:
-            context.load_cert_chain(pair)
-    return context

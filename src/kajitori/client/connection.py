@@ -12,6 +12,7 @@ from typing import cast
 import httptools
 
 from kajitori.client.interface import Disconnected
+from kajitori.client.proxies import Proxy
 from kajitori.kit.addresses import with_port
 from kajitori.kit.system import sockets
 
@@ -34,9 +35,24 @@ class Address:
     server_name: str = ""
     socket: str = ""
     greeting: bytes = field(default=b"", repr=False)
+    proxy: Proxy | None = None
 
     def __str__(self) -> str:
         return with_port(self.host, self.port)
+
+
+async def open_streams(address: Address) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """Raises Disconnected."""
+    name = (address.server_name or address.host) if address.tls else None
+    try:
+        if address.proxy is None:
+            return await asyncio.open_connection(address.host, address.port, ssl=address.tls, server_hostname=name)
+        reader, writer = await address.proxy.open_tunnel(address.host, address.port)
+        if address.tls:
+            await writer.start_tls(address.tls, server_hostname=name)
+    except OSError as error:
+        raise Disconnected(f"{address}: cannot connect: {_reason(error)}") from error
+    return reader, writer
 
 
 class Connection(asyncio.Protocol):
@@ -46,6 +62,8 @@ class Connection(asyncio.Protocol):
         self._address = address
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
+        self._tunnel: asyncio.StreamWriter | None = None
+        """It would close the transport when it is collected."""
         self._parser = httptools.HttpResponseParser(self)
         self._chunks: deque[bytes] = deque()
         self._buffered_bytes = 0
@@ -68,6 +86,12 @@ class Connection(asyncio.Protocol):
                 if address.greeting:
                     await connection._greet()
                 return connection
+        if address.proxy is not None:
+            connection = cls(address)
+            _, connection._tunnel = await open_streams(address)
+            connection._tunnel.transport.set_protocol(connection)
+            connection.connection_made(connection._tunnel.transport)
+            return connection
         try:
             _, connection = await loop.create_connection(
                 lambda: cls(address),

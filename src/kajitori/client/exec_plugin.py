@@ -1,33 +1,41 @@
-"""Runs the credential plugin of a kubeconfig's user (`exec`), once. A long-running caller runs it again after a 401.
+"""Runs the credential plugin of a kubeconfig's user (`exec`).
 
 Source: "client-go credential plugins" in the Kubernetes authentication reference.
 """
 
+import math
 import os
+import shutil
 import subprocess
 import sys
 
 import orjson
 
 from kajitori.api.meta import Object
+from kajitori.api.times import parse_timestamp
+from kajitori.client.credential_provider import Credential
 from kajitori.configuration.section import Section
 
 TIMEOUT_S = 300
 """A plugin may wait for the user to log in."""
 
 
-def run_plugin(plugin: Section, cluster: Object) -> dict[str, str | bytes]:
-    """The credential as fields of `ClusterAccess`. `cluster` is for `provideClusterInfo`. Raises BadConfiguration."""
+def run_plugin(plugin: Section, cluster: Object) -> Credential:
+    """`cluster` is for `provideClusterInfo`. Raises BadConfiguration."""
+    plugin.only("apiVersion", "args", "command", "env", "installHint", "interactiveMode", "provideClusterInfo")
     command = plugin.text("command", required=True)
     if os.sep in command:
         command = str(plugin.file.parent.absolute() / command)
-    interactive = plugin.text("interactiveMode") != "Never" and sys.stdin is not None and sys.stdin.isatty()
+    mode = plugin.text("interactiveMode", one_of=("Never", "IfAvailable", "Always"))
+    interactive = mode != "Never" and sys.stdin is not None and sys.stdin.isatty()
+    if mode == "Always" and not interactive:
+        raise plugin.error("interactiveMode", f"{command} needs a terminal: run this in one")
     spec = {"interactive": interactive, **({"cluster": cluster} if plugin.flag("provideClusterInfo") else {})}
     request = {"apiVersion": plugin.text("apiVersion", required=True), "kind": "ExecCredential", "spec": spec}
     environment = {each.text("name", required=True): each.text("value") for each in plugin.sections("env")}
     try:
         output = subprocess.run(
-            [command, *plugin.texts("args")],
+            [shutil.which(command) or command, *plugin.texts("args")],  # on Windows, it may end with .cmd
             env={**os.environ, **environment, "KUBERNETES_EXEC_INFO": orjson.dumps(request).decode()},
             stdin=None if interactive else subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -40,10 +48,17 @@ def run_plugin(plugin: Section, cluster: Object) -> dict[str, str | bytes]:
     except subprocess.SubprocessError:
         raise plugin.error("command", f"{command} failed or timed out: run it by hand to see why") from None
     try:
-        status = orjson.loads(output)["status"]
-        token, *pair = (status.get(name, "").encode() for name in ("token", "clientCertificateData", "clientKeyData"))
+        return _parse_credential(orjson.loads(output), plugin.text("apiVersion"))
     except (ValueError, KeyError, TypeError, AttributeError):
-        token, pair = b"", [b"", b""]
-    if not token and not all(pair):
-        raise plugin.error("command", f"{command} printed no ExecCredential with a token or a certificate and key")
-    return {"token": token.decode(), "client_certificate": pair[0], "client_key": pair[1]}
+        wanted = f"ExecCredential of {request['apiVersion']} with a token or a certificate and key"
+        raise plugin.error("command", f"{command} printed no {wanted}") from None
+
+
+def _parse_credential(document: Object, api_version: str) -> Credential:
+    status = document["status"]
+    token, certificate, key = (status.get(name) or "" for name in ("token", "clientCertificateData", "clientKeyData"))
+    is_complete = (token or certificate) and bool(certificate) == bool(key)
+    if not is_complete or not token.isprintable() or document.get("apiVersion", api_version) != api_version:
+        raise ValueError("not a usable credential")
+    expires_s = parse_timestamp(expiry) if (expiry := status.get("expirationTimestamp")) else math.inf
+    return Credential(token, certificate.encode(), key.encode(), expires_s)

@@ -5,6 +5,7 @@ from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.measured_wire import MeasuredWire
 from kajitori.client.service_accounts import AccountTokens, ActingWire
 from kajitori.client.transport import Transport, TransportSettings
+from kajitori.client.user_transport import UserTransport
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import Wire
 from kajitori.kit.clock import Clock
@@ -14,6 +15,8 @@ class HttpClient(WireClient):
     """An asynchronous client with a small connection pool and no timers. `families` are its metrics. With `acts`,
     requests are sent as the service account in `ACTING`. With `batches`, not only bindings are batched.
     `needs_managers` is a released argument without effect: objects always have their `managedFields`."""
+
+    _transport_type: type[Transport] = UserTransport
 
     def __init__(
         self,
@@ -29,7 +32,7 @@ class HttpClient(WireClient):
         settings = settings or TransportSettings()
 
         def wire_for(identity: ClusterAccess, all_writes: bool) -> Wire:
-            plain = Transport(identity, clock, user_agent, settings)
+            plain = self._transport_type(identity, clock, user_agent, settings)
             return BatchingWire(plain, clock, settings, all_writes=all_writes)
 
         transport = wire_for(access, batches and not acts)
@@ -39,6 +42,7 @@ class HttpClient(WireClient):
                 certificate_authority=access.certificate_authority,
                 tls_server_name=access.tls_server_name,
                 insecure_skip_tls_verify=access.insecure_skip_tls_verify,
+                proxy_url=access.proxy_url,
                 socket=access.socket,
                 origin=access.origin,
             )
@@ -47,3 +51,10 @@ class HttpClient(WireClient):
         wire = MeasuredWire(transport, clock)
         super().__init__(wire)
         self.families = wire.families
+
+
+class DirectClient(HttpClient):
+    """For traffic within a cluster. It ignores the proxy variables, which are meant for registries, does not ask for
+    gzip, and leaves retries to its caller's backoff."""
+
+    _transport_type = Transport

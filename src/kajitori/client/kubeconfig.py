@@ -4,20 +4,36 @@ The format is the API reference's `Config (v1)` of client configuration.
 """
 
 import base64
+import logging
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import chain
 from pathlib import Path
 from typing import Any
 
 from kajitori.api.yaml_documents import dump_yaml
+from kajitori.client.credential_provider import Credential, CredentialProvider
 from kajitori.client.exec_plugin import run_plugin
+from kajitori.client.overrides import Overrides
+from kajitori.client.proxies import Proxy
 from kajitori.configuration.section import BadConfiguration, Section, read_file
 from kajitori.kit.files import replace_file
 
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 """Characters that are not allowed in headers."""
+_CLUSTER_FIELDS = (
+    *("server", "tls-server-name", "insecure-skip-tls-verify", "certificate-authority", "certificate-authority-data"),
+    *("proxy-url", "disable-compression", "extensions"),
+)
+_USER_FIELDS = (
+    *("client-certificate", "client-certificate-data", "client-key", "client-key-data", "token", "tokenFile"),
+    *("username", "password", "exec", "auth-provider", "as", "as-uid", "as-groups", "as-user-extra", "extensions"),
+)
+_NO_OVERRIDES = Overrides()
+
+log = logging.getLogger("kajitori.configuration")
 
 
 class KubeconfigError(Exception):
@@ -65,22 +81,45 @@ class ClusterAccess:
     """A Unix socket of the server, if it runs on this machine. Only its owner may be able to replace it."""
     origin: Origin | None = field(default=None, repr=False, compare=False)
     """With it, a client takes up certificates that are renewed while it runs."""
+    proxy_url: str = field(default="", repr=False)
+    disable_compression: bool = False
+    timeout_s: float = 0.0
+    """The limit for one request; 0 for the client's default."""
+    provider: CredentialProvider | None = field(default=None, repr=False, compare=False)
+    """It renews the token or certificate of a credential plugin or an OIDC issuer."""
+
+
+def with_credential(access: ClusterAccess, credential: Credential) -> ClusterAccess:
+    """An OIDC token leaves the user's certificate in place."""
+    if credential.certificate:
+        access = replace(access, client_certificate=credential.certificate, client_key=credential.key)
+    return replace(access, token=credential.token)
+
+
+def proxy_of(access: ClusterAccess) -> Proxy | None:
+    """Raises ValueError."""
+    if not access.proxy_url:
+        return None
+    proxy = Proxy.parse(access.proxy_url)
+    return replace(proxy, cas=access.certificate_authority, is_insecure=access.insecure_skip_tls_verify)
 
 
 def read_kubeconfig(path: Path, context: str = "") -> ClusterAccess:
-    """The server and identity of a context, by default the current one. Raises KubeconfigError."""
-    try:
-        return _read([path], context, runs_plugins=False)
-    except BadConfiguration as error:
-        raise KubeconfigError(str(error)) from error
+    """Read the server and identity of a context, by default the current one. Like kubectl, this runs the user's
+    credential plugin. Raises KubeconfigError."""
+    return _read([Path(path)], context, _NO_OVERRIDES)
 
 
-def read_user_kubeconfig(paths: Sequence[Path], context: str = "") -> ClusterAccess:
-    """Like kubectl: the first file that defines a name wins, and a credential plugin is run. Raises KubeconfigError."""
-    try:
-        return replace(_read(paths, context, runs_plugins=True), origin=None)
-    except BadConfiguration as error:
-        raise KubeconfigError(str(error)) from error
+def read_user_kubeconfig(
+    paths: Sequence[Path], context: str = "", overrides: Overrides = _NO_OVERRIDES
+) -> ClusterAccess:
+    """The same for several files, of which the first that defines a name wins. With `--server`, none is needed."""
+    return replace(_read(paths, context, overrides), origin=None)
+
+
+def read_static_kubeconfig(path: Path, context: str = "") -> ClusterAccess:
+    """For a server's own connections, which run no plugin. Raises KubeconfigError."""
+    return _read([path], context, _NO_OVERRIDES, is_static=True)
 
 
 def current_context(paths: Sequence[Path]) -> str:
@@ -108,37 +147,104 @@ def _current(tops: Sequence[Section]) -> str:
     return next(filter(None, (top.text("current-context") for top in tops)), "")
 
 
-def _read(paths: Sequence[Path], context: str, *, runs_plugins: bool) -> ClusterAccess:
-    """Reads leniently, as kubectl does: unknown fields are ignored, null counts as absent, and every other value must
-    have the right type."""
-    path, tops = paths[0], [_top(path) for path in paths]
-    for top in tops:
-        if (kind := top.text("kind", "Config")) != "Config":
-            raise top.error("kind", f"{kind!r}: must be Config")
-    chosen = context or _current(tops)
-    if not chosen:
-        raise KubeconfigError(f"{path}: no current-context is set; run `kubectl config use-context NAME`")
-    found = _named(tops, "contexts", "context", chosen)
-    cluster = _named(tops, "clusters", "cluster", found.text("cluster"))
-    user = _named(tops, "users", "user", found.text("user")) if found.text("user") else Section(path, "", {})
+def _read(paths: Sequence[Path], context: str, overrides: Overrides, *, is_static: bool = False) -> ClusterAccess:
+    """Reads leniently, as kubectl does: unknown fields only cause a warning, null counts as absent, and every other
+    value must have the right type."""
+    try:
+        tops = [_top(path) for path in paths] or [Section(Path("kubeconfig"), "", {})]
+        for top in tops:
+            if (kind := top.text("kind", "Config")) != "Config":
+                raise top.error("kind", f"{kind!r}: must be Config")
+        path, chosen = tops[0].file, context or _current(tops)
+        if not (chosen or overrides.server or overrides.cluster):
+            raise KubeconfigError(f"{path}: no current-context is set; run `kubectl config use-context NAME`")
+        found = _named(tops, "context", chosen).only("cluster", "user", "namespace", "extensions")
+        cluster = _named(tops, "cluster", overrides.cluster or found.text("cluster")).only(*_CLUSTER_FIELDS)
+        cluster = replace(cluster, fields=overrides.apply_to_cluster(cluster.fields))
+        name = overrides.user or found.text("user")
+        user = _named(tops, "user", name, required=bool(overrides.user) or is_static).only(*_USER_FIELDS)
+        user = replace(user, fields=overrides.apply_to_user(user.fields))
+        access = replace(
+            _read_cluster(cluster),
+            namespace=overrides.namespace or found.text("namespace") or "default",
+            timeout_s=overrides.request_timeout_s,
+            origin=Origin((path, *_files(cluster, "certificate-authority"), *_files(user, *_CERTIFICATE)), chosen),
+        )
+        return replace(access, **_static(user, name)) if is_static else _add_user(access, cluster, user, name)
+    except BadConfiguration as error:
+        raise KubeconfigError(str(error)) from error
+
+
+def _read_cluster(cluster: Section) -> ClusterAccess:
     if not cluster.text("server"):
-        raise KubeconfigError(f"{path}: cluster {found.text('cluster')!r} has no server; add its URL")
-    if runs_plugins and user.has("exec"):
-        ca = _encoded(_bytes(cluster, "certificate-authority"))
-        info = {"server": cluster.text("server"), "certificate-authority-data": ca}
-        identity: dict[str, Any] = run_plugin(user.section("exec"), info)
-        identity["impersonated"] = _impersonated(user, found.text("user"))
-    else:
-        identity = _identity(user, found.text("user"))
-    return ClusterAccess(
+        raise cluster.error("server", "the cluster has no server; add its URL")
+    access = ClusterAccess(
         server=cluster.text("server"),
         certificate_authority=_bytes(cluster, "certificate-authority"),
-        **identity,
         tls_server_name=cluster.text("tls-server-name"),
         insecure_skip_tls_verify=cluster.flag("insecure-skip-tls-verify"),
-        namespace=found.text("namespace") or "default",
-        origin=Origin((path, *_files(cluster, "certificate-authority"), *_files(user, *_CERTIFICATE)), chosen),
+        proxy_url=cluster.text("proxy-url"),
+        disable_compression=cluster.flag("disable-compression"),
     )
+    try:
+        proxy_of(access)
+    except ValueError as error:
+        raise cluster.error("proxy-url", str(error)) from None
+    return access
+
+
+def _add_user(access: ClusterAccess, cluster: Section, user: Section, name: str) -> ClusterAccess:
+    """client-go's rules: credentials need TLS, and those in the file take precedence over a plugin."""
+    server = access.server if "://" in access.server else f"http://{access.server}"
+    if "@" in server.split("/")[2]:
+        raise cluster.error("server", "has a user name: move it to the user's `username` and `password`")
+    if not server.lower().startswith("https://"):
+        return replace(access, server=server, impersonated=_impersonated(user, name))
+    access = replace(access, **_identity(user, name))
+    _reject_conflicts(access, cluster, user)
+    has_header = access.token or access.token_file or access.username
+    if user.has("exec") and not (has_header or access.client_certificate):
+        fetch = partial(run_plugin, user.section("exec"), _cluster_info(access, cluster))
+    elif user.has("auth-provider") and not has_header:
+        from kajitori.client.oidc import get_id_token
+
+        if (provider := user.section("auth-provider")).text("name") != "oidc":
+            raise provider.error("name", "only oidc is supported, as in kubectl: use your cloud's credential plugin")
+        fetch = partial(get_id_token, provider.section("config"), name)
+    else:
+        return access
+    first = fetch()
+    return replace(with_credential(access, first), provider=CredentialProvider(fetch, first), origin=None)
+
+
+def _reject_conflicts(access: ClusterAccess, cluster: Section, user: Section) -> None:
+    if access.insecure_skip_tls_verify and access.certificate_authority:
+        raise cluster.error("insecure-skip-tls-verify", "conflicts with the certificate authority: remove one")
+    if (access.token or access.token_file) and (access.username or access.password):
+        raise user.error("token", "conflicts with username and password: remove one")
+    if user.has("exec") and user.has("auth-provider"):
+        raise user.error("exec", "conflicts with auth-provider: remove one")
+    if access.client_certificate and not access.client_key:
+        raise user.error("client-key", "required with a client certificate")
+    if _CONTROL.search(access.token):
+        raise user.error("token", "has a line break: remove that")
+
+
+def _cluster_info(access: ClusterAccess, cluster: Section) -> dict[str, Any]:
+    """What a plugin with `provideClusterInfo` gets."""
+    extensions = {each.text("name"): each.fields.get("extension") for each in cluster.sections("extensions")}
+    return _cluster_fields(access) | {"config": extensions.get("client.authentication.k8s.io/exec")}
+
+
+def _cluster_fields(access: ClusterAccess) -> dict[str, Any]:
+    optional = {
+        "certificate-authority-data": _encoded(access.certificate_authority),
+        "tls-server-name": access.tls_server_name,
+        "insecure-skip-tls-verify": access.insecure_skip_tls_verify,
+        "proxy-url": access.proxy_url,
+        "disable-compression": access.disable_compression,
+    }
+    return {"server": access.server} | {name: value for name, value in optional.items() if value}
 
 
 _CERTIFICATE = ("client-certificate", "client-key")
@@ -154,7 +260,7 @@ def read_users(path: Path) -> tuple[Mapping[str, ClusterAccess], str]:
     try:
         top = Section.read(path, lenient=True)
         users = {
-            name: ClusterAccess(server="", **_identity(entry.section("user"), name))
+            name: ClusterAccess(server="", **_static(entry.section("user"), name))
             for entry in top.sections("users")
             if (name := entry.text("name"))
         }
@@ -165,16 +271,19 @@ def read_users(path: Path) -> tuple[Mapping[str, ClusterAccess], str]:
         raise KubeconfigError(str(error)) from error
 
 
-def _identity(user: Section, name: str) -> dict[str, Any]:
-    """The fields of ClusterAccess that make up the user's identity."""
+def _static(user: Section, name: str) -> dict[str, Any]:
     if user.has("exec") or user.has("auth-provider"):
         raise KubeconfigError(f"{user.file}: user {name!r} needs a credential plugin; use a certificate or a token")
-    token = user.text("token")
+    return _identity(user, name)
+
+
+def _identity(user: Section, name: str) -> dict[str, Any]:
+    """The fields of ClusterAccess that make up the user's identity. `token` counts while `tokenFile` is unreadable."""
     return {
         "client_certificate": _bytes(user, "client-certificate"),
         "client_key": _bytes(user, "client-key"),
-        "token": token,
-        "token_file": "" if token else _beside(user.file, user.text("tokenFile")),
+        "token": user.text("token"),
+        "token_file": _beside(user.file, user.text("tokenFile")),
         "username": user.text("username"),
         "password": user.text("password"),
         "impersonated": _impersonated(user, name),
@@ -197,13 +306,6 @@ def _impersonated(user: Section, name: str) -> Impersonation | None:
 def write_kubeconfig(path: Path, access: ClusterAccess, *, cluster: str = "kajitori", user: str = "admin") -> None:
     """Write a file with one context, `user@cluster`. Only its owner may read it, and readers never see a half-written
     file."""
-    where: dict[str, Any] = {"server": access.server}
-    if access.certificate_authority:
-        where["certificate-authority-data"] = _encoded(access.certificate_authority)
-    if access.tls_server_name:
-        where["tls-server-name"] = access.tls_server_name
-    if access.insecure_skip_tls_verify:
-        where["insecure-skip-tls-verify"] = True
     who: dict[str, Any] = {}
     if access.client_certificate:
         who["client-certificate-data"] = _encoded(access.client_certificate)
@@ -223,7 +325,7 @@ def write_kubeconfig(path: Path, access: ClusterAccess, *, cluster: str = "kajit
     document = {
         "apiVersion": "v1",
         "kind": "Config",
-        "clusters": [{"name": cluster, "cluster": where}],
+        "clusters": [{"name": cluster, "cluster": _cluster_fields(access)}],
         "users": [{"name": user, "user": who}],
         "contexts": [{"name": f"{user}@{cluster}", "context": context}],
         "current-context": f"{user}@{cluster}",
@@ -231,14 +333,21 @@ def write_kubeconfig(path: Path, access: ClusterAccess, *, cluster: str = "kajit
     replace_file(path, dump_yaml(document))
 
 
-def _named(tops: Sequence[Section], section: str, kind: str, name: str) -> Section:
-    for top in tops:
+def _named(tops: Sequence[Section], kind: str, name: str, *, required: bool = True) -> Section:
+    """An empty entry for an empty name."""
+    section = f"{kind}s"
+    for top in tops if name else ():
         found = [entry.section(kind) for entry in top.sections(section) if entry.text("name") == name]
         if len(found) > 1:
             raise top.error(section, f"{name!r} occurs {len(found)} times: names must be unique")
         if found:
             return found[0]
-    raise KubeconfigError(f"{tops[0].file}: there is no {kind} named {name!r}")
+    missing = f"{tops[0].file}: there is no {kind} named {name!r}"
+    if name and required:
+        raise KubeconfigError(missing)
+    if name:
+        log.warning("%s", missing)
+    return Section(tops[0].file, "", {})
 
 
 def _bytes(entry: Section, name: str) -> bytes:

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import TypeVar
 from urllib.parse import urlsplit
 
-from kajitori.client.connection import Address, Connection, encode_lines
+from kajitori.client.connection import Address, Connection, encode_lines, open_streams
 from kajitori.client.credentials import Authorization, impersonation_headers
 from kajitori.client.idle_connections import IdleConnections
 from kajitori.client.interface import Disconnected
-from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.client.kubeconfig import ClusterAccess, proxy_of
 from kajitori.client.renewed_tls import RenewedAddress
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import Clock
@@ -41,11 +41,13 @@ class Transport:
             raise ValueError(f"server {access.server!r} is not an http or https URL")
         secure = url.scheme == "https"
         port = url.port or (443 if secure else 80)
-        address = Address(url.hostname, port, server_name=access.tls_server_name, socket=access.socket)
+        address = Address(
+            url.hostname, port, server_name=access.tls_server_name, socket=access.socket, proxy=proxy_of(access)
+        )
         self._server = RenewedAddress(address, access if secure else None, clock)
         self._prefix = url.path.rstrip("/")
         self._headers: dict[str, str | tuple[str, ...]] = {
-            "Host": str(self.address),
+            "Host": str(address) if url.port else str(address).rpartition(":")[0],
             "User-Agent": user_agent,
             "Accept": "application/json",
             **impersonation_headers(access),
@@ -74,9 +76,7 @@ class Transport:
     ) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
         """Sends a GET over a connection that nothing else uses afterwards. It takes a kept one if there is any: a watch
         follows a list, and a TLS connection takes 60 kB at each end."""
-        self._check_open()
-        response = self._idle.request(self.address, self._head("GET", target, b"", headers or {}), b"", again=True)
-        connection, status, _ = await self._in_time("GET", target, response)
+        connection, status, _ = await self._open_stream(target, headers or {})
         self._streams.add(connection)
         try:
             self._check_open()
@@ -85,18 +85,18 @@ class Transport:
             self._streams.discard(connection)
             connection.close()
 
+    async def _open_stream(self, target: str, headers: Mapping[str, str]) -> tuple[Connection, int, dict[str, str]]:
+        self._check_open()
+        response = self._idle.request(self.address, self._head("GET", target, b"", headers), b"", again=True)
+        return await self._in_time("GET", target, response)
+
     async def upgrade(
         self, target: str, headers: Mapping[str, str]
     ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Sends a GET that asks for another protocol. The caller reads the response and closes the connection."""
         self._check_open()
-        address, head = self.address, self._head("GET", target, b"", headers)
-        name = (address.server_name or address.host) if address.tls else None
-        try:
-            opening = asyncio.open_connection(address.host, address.port, ssl=address.tls, server_hostname=name)
-            reader, writer = await self._in_time("GET", target, opening)
-        except OSError as error:
-            raise Disconnected(f"{address}: cannot connect: {error}") from error
+        head = self._head("GET", target, b"", headers)
+        reader, writer = await self._in_time("GET", target, open_streams(self.address))
         writer.write(head)
         return reader, writer
 

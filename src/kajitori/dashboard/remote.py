@@ -1,77 +1,64 @@
 """The connection to an API server, with the credentials of the kubeconfig's user and no others."""
 
 import asyncio
-import math
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
 
-from kajitori.client.interface import Disconnected
+from kajitori.client.credential_provider import Credential, CredentialProvider
 from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError
-from kajitori.client.transport import Transport, TransportSettings
+from kajitori.client.transport import TransportSettings
+from kajitori.client.user_transport import UserTransport
 from kajitori.client.wire import WireResponse
+from kajitori.configuration.section import BadConfiguration
 from kajitori.dashboard.cluster import USER_AGENT, Cluster
 from kajitori.kit.clock import Clock
 
-RENEWAL_PAUSE_S = 10.0
-"""Credentials that stay invalid do not run their plugin more often than this."""
 _SETTINGS = TransportSettings(connections=20)
 """A browser sends six requests at once, and the plots take twelve samples."""
 
 
-class RenewingConnection:
-    """After a 401 it calls `read_access` in a thread, which runs a credential plugin again, and retries."""
+class _Connection:
+    """A transport as the connection that `Cluster` takes."""
 
-    def __init__(self, access: ClusterAccess, read_access: Callable[[], ClusterAccess], clock: Clock) -> None:
-        self.access = access
-        self._clock = clock
-        self._read_access = read_access
-        self._transport = Transport(access, clock, USER_AGENT, _SETTINGS)
-        self._renewing = asyncio.Lock()
-        self._renewed_s = -math.inf
+    def __init__(self, transport: UserTransport) -> None:
+        self._transport = transport
 
     @property
     def address(self) -> object:
         return self._transport.address
 
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
-        used = self._transport
-        response = await used.request(method, target, body, headers)
-        if response.status == 401 and await self._renew(used):
-            return await self._transport.request(method, target, body, headers)
-        return response
+        return await self._transport.request(method, target, body, headers)
 
     def stream(self, target: str, accept: str = "") -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
         return self._transport.stream(target, {"Accept": accept} if accept else None)
 
-    async def upgrade(
-        self, target: str, headers: Mapping[str, str]
-    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        return await self._transport.upgrade(target, headers)
-
     async def close(self) -> None:
         await self._transport.close()
 
-    async def _renew(self, rejected: Transport) -> bool:
-        """Whether there are other credentials now. Closing the old transport ends its watches, which start again."""
-        async with self._renewing:
-            if self._transport is rejected and self._clock.monotonic() - self._renewed_s >= RENEWAL_PAUSE_S:
-                try:
-                    access = await asyncio.to_thread(self._read_access)
-                except KubeconfigError as error:
-                    raise Disconnected(f"cannot renew the credentials: {error}") from error
-                finally:
-                    self._renewed_s = self._clock.monotonic()
-                if access != self.access and access.server == self.access.server:
-                    self.access = access
-                    self._transport = Transport(access, self._clock, USER_AGENT, _SETTINGS)
-                    await rejected.close()
-            return self._transport is not rejected
+
+def _rereading_provider(access: ClusterAccess, read_access: Callable[[], ClusterAccess]) -> CredentialProvider:
+    """The user may log in again while the dashboard runs. Credentials for another server are never taken."""
+
+    def credential_of(found: ClusterAccess) -> Credential:
+        return Credential(found.token, found.client_certificate, found.client_key)
+
+    def fetch() -> Credential:
+        try:
+            found = read_access()
+        except KubeconfigError as error:
+            raise BadConfiguration(str(error)) from error
+        return credential_of(found if found.server == access.server else access)
+
+    return CredentialProvider(fetch, credential_of(access))
 
 
 class RemoteCluster(Cluster):
     def __init__(self, access: ClusterAccess, read_access: Callable[[], ClusterAccess], clock: Clock) -> None:
-        self._remote = RenewingConnection(access, read_access, clock)
-        super().__init__(self._remote, clock)
+        access = replace(access, provider=access.provider or _rereading_provider(access, read_access))
+        self._remote = UserTransport(access, clock, USER_AGENT, _SETTINGS)
+        super().__init__(_Connection(self._remote), clock)
 
     @property
     def access(self) -> ClusterAccess:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
@@ -38,7 +38,7 @@ async def write(client: HttpClient, name: str, stopping: asyncio.Event) -> None:
 
 
 async def main(kubeconfig: str, name: str) -> None:
-    client = HttpClient(
+    client = DirectClient(
         read_kubeconfig(Path(kubeconfig)), SystemClock(), settings=TransportSettings(connections=WRITERS, timeout_s=5.0)
     )
     stopping = asyncio.Event()

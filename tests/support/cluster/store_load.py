@@ -14,7 +14,7 @@ from typing import Any
 
 from kajitori.api.errors import AlreadyExists, Conflict, Expired, StatusError
 from kajitori.api.kinds import core
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
@@ -44,7 +44,7 @@ class ApiProcess:
 
     def client(self, timeout_s: float = 20.0) -> HttpClient:
         access = read_kubeconfig(self.layout.kubeconfig)
-        return HttpClient(access, SystemClock(), settings=TransportSettings(connections=16, timeout_s=timeout_s))
+        return DirectClient(access, SystemClock(), settings=TransportSettings(connections=16, timeout_s=timeout_s))
 
     def start(self, *options: str) -> None:
         command = [sys.executable, "-m", "kajitori", "apiserver", "--data-dir", str(self.layout.root), *options]

@@ -14,7 +14,7 @@ import uvloop
 
 from kajitori.api.errors import AlreadyExists, StatusError
 from kajitori.api.kinds.core import CONFIG_MAP
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
@@ -24,7 +24,7 @@ _OBJECT = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "failov
 
 
 async def write(kubeconfig: Path) -> None:
-    client = HttpClient(read_kubeconfig(kubeconfig), SystemClock(), "failover")
+    client = DirectClient(read_kubeconfig(kubeconfig), SystemClock(), "failover")
     with suppress(AlreadyExists):
         await client.create(CONFIG_MAP, _OBJECT)
     for number in count():

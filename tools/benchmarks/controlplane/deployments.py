@@ -14,7 +14,7 @@ import orjson
 import uvloop
 
 from kajitori.api.meta import Object
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.kit.clock import SystemClock
 from tools.benchmarks.apiserver.load import size_of
 from tools.benchmarks.controlplane.workloads import deployment
@@ -38,7 +38,7 @@ async def measure(target: Target, pids: Mapping[str, int], count: int) -> Outcom
         for number, made in enumerate(deployment(REPLICAS, number) for number in range(count))
     ]
 
-    client = HttpClient(target.access, SystemClock())
+    client = DirectClient(target.access, SystemClock())
 
     async def first_page() -> Object:
         _, _, body = await client.raw("GET", f"{_PODS}?limit=1")

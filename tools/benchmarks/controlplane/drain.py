@@ -25,7 +25,7 @@ import uvloop
 from kajitori.api.kinds import core, scheduling
 from kajitori.api.meta import Object, name_of
 from kajitori.api.objects.pods import node_name
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import WatchEventType
 from kajitori.kit.clock import SystemClock
 from tools.benchmarks.controlplane.deployments import create_all
@@ -88,7 +88,7 @@ def _pod(name: str, cpu: str, spec: Object) -> Object:
 
 async def measure(plane: ControlPlane, scheduler: Sequence[str], case: Case, scale: float) -> Result:
     nodes, bound, pending = (round(count * scale) for count in (case.nodes, case.bound, case.pending))
-    client = HttpClient(plane.target.access, SystemClock())
+    client = DirectClient(plane.target.access, SystemClock())
     await client.create(scheduling.PRIORITY_CLASS, {"metadata": {"name": "high"}, "value": 10})
     await create_all(plane.target, "/api/v1/nodes", [orjson.dumps(_node(n, case.zones)) for n in range(nodes)])
     for number in range(case.services):

@@ -20,7 +20,7 @@ from kajitori.api.kinds.apps import DEPLOYMENT
 from kajitori.api.kinds.batch import JOB
 from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE
 from kajitori.client.cache import Cache
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.informer import without_managers
 from kajitori.client.interface import PatchType
 from kajitori.client.kubeconfig import read_kubeconfig
@@ -95,7 +95,7 @@ async def end_namespace(client: HttpClient, meter: Meter, objects: int) -> Outco
 @asynccontextmanager
 async def nodes(kubeconfig: Path, count: int) -> AsyncIterator[HttpClient]:
     clock = SystemClock()
-    client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=TransportSettings(connections=2 * CLIENTS))
+    client = DirectClient(read_kubeconfig(kubeconfig), clock, settings=TransportSettings(connections=2 * CLIENTS))
     cache = Cache(client, clock, trim=without_managers)
     simulated = SimulatedNodes(SimConfig(nodes=count, fewest_writes=True), client, cache, clock)
     parts = [asyncio.ensure_future(part.run()) for part in (cache, simulated)]

@@ -14,7 +14,7 @@ from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, NODE, POD
 from kajitori.api.meta import Object, condition_is, name_of, uid_of
 from kajitori.api.objects.pods import is_ready
 from kajitori.client.cache import Cache
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.client.transport import TransportSettings
 from kajitori.kit.clock import SystemClock
@@ -176,7 +176,7 @@ class Load:
 @asynccontextmanager
 async def load_on(target: Target) -> AsyncIterator[Load]:
     clock = SystemClock()
-    client = HttpClient(target.access, clock, settings=TransportSettings(connections=64))
+    client = DirectClient(target.access, clock, settings=TransportSettings(connections=64))
     cache = Cache(client, clock)
     load = Load(target, client, cache)
     following = asyncio.ensure_future(cache.run())

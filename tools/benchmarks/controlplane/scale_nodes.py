@@ -8,7 +8,7 @@ import uvloop
 
 from kajitori.client.cache import Cache
 from kajitori.client.compaction import Compactor
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
 from kajitori.kit.clock import SystemClock
@@ -19,7 +19,7 @@ from kajitori.sim.nodes import WORKERS_OF_PROCESS, SimConfig, SimulatedNodes
 async def simulate(kubeconfig: Path, nodes: int) -> None:
     clock = SystemClock()
     settings = TransportSettings(connections=64)
-    client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=settings)
+    client = DirectClient(read_kubeconfig(kubeconfig), clock, settings=settings)
     cache = Cache(client, clock, trim=Compactor())
     simulated = SimulatedNodes(
         SimConfig(nodes=nodes, workers=WORKERS_OF_PROCESS, owns_cache=True), client, cache, clock

@@ -21,7 +21,7 @@ import dns.query
 import uvloop
 
 from kajitori.client.cache import Cache
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
@@ -38,7 +38,7 @@ PACE = 5000
 
 async def own_server(kubeconfig: Path, port: int) -> None:
     clock = SystemClock()
-    client = HttpClient(read_kubeconfig(kubeconfig), clock)
+    client = DirectClient(read_kubeconfig(kubeconfig), clock)
     cache = Cache(client, clock)
     server = DnsServer(DnsServerConfig((ADDRESS,), port), cache, clock, (client, cache))
     await asyncio.gather(cache.run(), server.run())

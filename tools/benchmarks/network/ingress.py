@@ -22,7 +22,7 @@ from pathlib import Path
 import uvloop
 
 from kajitori.client.cache import Cache
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.network.envoy.process.program import find_envoy
@@ -149,7 +149,7 @@ async def measure(wrk: str, name: str, port: int, pid: int) -> None:
 
 async def serve_and_measure(kubeconfig: Path, folder: Path, wrk: str, nginx_pid: int, bare_pid: int) -> None:
     clock = SystemClock()
-    client = HttpClient(read_kubeconfig(kubeconfig), clock)
+    client = DirectClient(read_kubeconfig(kubeconfig), clock)
     cache = Cache(client, clock)
     controller = IngressController(IngressConfig(folder / "envoy"), client, cache, clock)
     tasks = [asyncio.create_task(part.run()) for part in (cache, controller)]

@@ -20,7 +20,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from kajitori.client.cache import Cache
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.network.kernel.monitor import KernelChanges
@@ -83,7 +83,7 @@ def create(cluster: Cluster, numbers: range) -> list[str]:
 async def own_proxy(kubeconfig: Path) -> None:
     """The components of a node's agent that concern Services."""
     clock = SystemClock()
-    client = HttpClient(read_kubeconfig(kubeconfig), clock)
+    client = DirectClient(read_kubeconfig(kubeconfig), clock)
     cache, kernel = Cache(client, clock), KernelChanges(clock)
     rules = RuleConfig(NodeView(NODE), TableConfig(POD_RANGE), node_ip="10.1.0.1")
     proxy = Proxy(ProxyConfig(rules), cache, clock, kernel, client)

@@ -5,7 +5,7 @@ import statistics
 import time
 
 from kajitori.api.kinds.core import POD
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from tools.harness.measured_cluster import Cluster, Measurement, cpu_s, proportional_mb, running
@@ -39,7 +39,7 @@ def measure_pods(cluster: Cluster, count: int) -> list[Measurement]:
 
 
 async def _time_pods(cluster: Cluster, count: int) -> list[float]:
-    client = HttpClient(read_kubeconfig(cluster.data_dir / "kubeconfig"), SystemClock(), "bench")
+    client = DirectClient(read_kubeconfig(cluster.data_dir / "kubeconfig"), SystemClock(), "bench")
     try:
         return [await asyncio.wait_for(_time_pod(client, f"bench-{number}"), POD_LIMIT_S) for number in range(count)]
     finally:

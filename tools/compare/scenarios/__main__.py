@@ -25,7 +25,7 @@ import yaml
 from kajitori.api.kinds import apps, autoscaling, batch, core, discovery, policy
 from kajitori.api.meta import Object, name_of
 from kajitori.client.cache import Cache
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.kit.clock import Clock, SystemClock
@@ -179,7 +179,7 @@ async def report_all(scenarios: list[Object], sides: list[Side], arguments: argp
 
 async def run(arguments: argparse.Namespace) -> int:
     clock = SystemClock()
-    clients = {path: HttpClient(read_kubeconfig(path), clock) for path in (arguments.ours, arguments.theirs)}
+    clients = {path: DirectClient(read_kubeconfig(path), clock) for path in (arguments.ours, arguments.theirs)}
     sides = [Side(path, client, Cache(client, clock)) for path, client in clients.items()]
     scenarios = read_scenarios(arguments.scenario)
     if arguments.chance:

@@ -15,7 +15,7 @@ import orjson
 from kajitori.api.meta import Object
 from kajitori.apiserver.external.json_object import json_object
 from kajitori.client.interface import Disconnected
-from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
+from kajitori.client.kubeconfig import KubeconfigError, read_static_kubeconfig
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.cache import BoundedCache
@@ -39,7 +39,7 @@ class ReviewCaller:
         """Raises BadConfiguration."""
         try:
             settings = TransportSettings(connections=16, timeout_s=timeout_s)
-            self._transport = Transport(read_kubeconfig(path), clock, "kajitori-apiserver", settings)
+            self._transport = Transport(read_static_kubeconfig(path), clock, "kajitori-apiserver", settings)
         except (KubeconfigError, ValueError, OSError) as error:
             text = str(error)
             raise BadConfiguration(text if str(path) in text else f"{path}: {text}") from error

@@ -14,12 +14,12 @@ from typing import Any
 
 from kajitori.api.yaml_documents import load_yaml
 from kajitori.app.commands.kubeconfig import kubeconfig_text
+from kajitori.client.kubeconfig_editing import LISTS, Document, editing, read_document
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir
 from kajitori.cluster.datadir.record import require_server
 from kajitori.cluster.host.service_unit import USUAL
 from kajitori.cluster.host.user import invoking_user
-from kajitori.cluster.host.user_kubeconfig import LISTS, Document, editing, read_document
 from kajitori.cluster.reports import MergedContext
 from kajitori.cluster.sandbox.registry import registered
 from kajitori.kit.console import progress, warn

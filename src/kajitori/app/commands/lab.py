@@ -10,12 +10,11 @@ from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.commands.options import LabOptions, WhyOptions
 from kajitori.app.commands.why import query_cluster
 from kajitori.client.interface import Client
+from kajitori.client.paging import list_all
 from kajitori.cluster.reports import LabOutcome
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.lab.inputs.snapshot import KINDS, reduced
-
-_PAGE = 500
 
 
 def run_experiment(options: LabOptions) -> LabOutcome:
@@ -59,10 +58,5 @@ def save_snapshot(access: WhyOptions, out: Path) -> Counter[str]:
 async def _read(client: Client) -> list[Object]:
     objects: list[Object] = []
     for resource in KINDS:
-        token = ""
-        while True:
-            page = await client.list(resource, limit=_PAGE, continue_token=token)
-            objects += filter(None, map(reduced, page.items))
-            if not (token := page.continue_token):
-                break
+        objects += filter(None, map(reduced, await list_all(client, resource)))
     return objects

@@ -8,7 +8,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import condition_is, name_of
 from kajitori.app.settings.features import features_of
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.cluster.datadir.backups import can_back_up, last_backup
@@ -91,7 +91,7 @@ def _component_status(layout: Layout, name: str) -> ComponentStatus:
 async def ask_api(layout: Layout) -> tuple[str, dict[str, str]]:
     """The API server's state ("ok" or the reason why not), and that of each node: Ready or NotReady."""
     try:
-        client = HttpClient(read_kubeconfig(layout.kubeconfig), SystemClock())
+        client = DirectClient(read_kubeconfig(layout.kubeconfig), SystemClock())
     except KubeconfigError as error:
         return str(error), {}
     try:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.servers import host_and_port
@@ -102,7 +102,7 @@ async def _ask_all(identity: Path, servers: Iterable[str], check: Check) -> None
         return
 
     async def ask(server: str) -> None:
-        client = HttpClient(
+        client = DirectClient(
             replace(access, server=f"https://{server}", tls_server_name=CERTIFIED, socket=""),
             SystemClock(),
             settings=_QUICK,

@@ -17,7 +17,7 @@ from typing import TypeVar
 from kajitori.api.errors import StatusError
 from kajitori.apiserver.authn.rotation import Step, rotations
 from kajitori.apiserver.authn.token_keys import TokenKeys
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.renewed_tls import CHECK_INTERVAL_S
@@ -98,7 +98,7 @@ def rotate_ca(data_dir: Path, without: Sequence[str]) -> None:
 async def _rotate(layout: Layout, record: ClusterRecord, without: Sequence[str], clock: Clock) -> None:
     own = record.node_names
     try:
-        client = HttpClient(read_kubeconfig(layout.kubeconfig), clock)
+        client = DirectClient(read_kubeconfig(layout.kubeconfig), clock)
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     followers = Followers(client, clock, (*own, *without), lambda text: progress(f"   {text}"))

@@ -23,7 +23,7 @@ from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.authn.pki_files import write_pair, write_secret
 from kajitori.apiserver.authn.rotation import CAS, SHARED_FILES, STORE_CA, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.transport import TransportSettings
@@ -135,7 +135,7 @@ def _asked(layout: Layout, ask: Callable[[Client], Awaitable[bool]]) -> bool | N
 
     async def main() -> bool | None:
         until_s = clock.monotonic() + _TIMEOUT_S
-        client = HttpClient(read_kubeconfig(layout.kubeconfig), clock, settings=_QUICK)
+        client = DirectClient(read_kubeconfig(layout.kubeconfig), clock, settings=_QUICK)
         try:
             while True:
                 try:

@@ -11,7 +11,7 @@ from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.authn.pki import Pair, names_of
 from kajitori.apiserver.authn.pki_files import read_pair
 from kajitori.apiserver.bootstrap.joining import CAS, CLUSTER
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.cluster.certificates.ca_followers import FOLLOWED, annotate, fingerprint_of, wanted_of
@@ -36,7 +36,7 @@ async def renew_node(layout: Layout, record: ClusterRecord, clock: Clock) -> Non
     present = _present(layout, record)
     _reject_ended(present.client, clock.now())
     try:
-        client = HttpClient(read_kubeconfig(layout.identity(record.joined_as)), clock)
+        client = DirectClient(read_kubeconfig(layout.identity(record.joined_as)), clock)
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     try:

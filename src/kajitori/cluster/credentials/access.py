@@ -4,7 +4,7 @@ kubeconfig."""
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_kubeconfig
 from kajitori.client.transport import TransportSettings
 from kajitori.cluster.component_options import ComponentOptions
@@ -34,7 +34,8 @@ def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: b
     )
     access = access_of(options, identity)
     batches = bool(access.socket) and (acts or identity in (SCHEDULER, SIMULATOR))
-    return HttpClient(access, clock, _agent(identity), many, acts=acts, batches=batches)
+    client_type = HttpClient if access.provider else DirectClient
+    return client_type(access, clock, _agent(identity), many, acts=acts, batches=batches)
 
 
 def _agent(identity: str) -> str:

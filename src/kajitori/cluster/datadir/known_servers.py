@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.kinds.coordination import LEASE
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.servers import NAMESPACE, SELECTOR, is_address, servers_of
@@ -63,7 +63,7 @@ class KnownServers:
         if server not in self._clients:
             access = replace(self._access, server=f"https://{server}", tls_server_name=CERTIFIED, socket="")
             settings = TransportSettings(connections=2, timeout_s=RESPONSE_MAX_S)
-            self._clients[server] = HttpClient(access, self._clock, "kajitori-switch", settings)
+            self._clients[server] = DirectClient(access, self._clock, "kajitori-switch", settings)
         return self._clients[server]
 
 

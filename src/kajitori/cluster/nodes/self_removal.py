@@ -10,7 +10,7 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.transport import TransportSettings
@@ -68,7 +68,7 @@ async def _at_a_server(layout: Layout, work: Callable[[Client], Awaitable[None]]
     for server in read_servers(layout.servers):
         try:
             access = replace(read_kubeconfig(layout.kubeconfig), server=f"https://{server}", tls_server_name=CERTIFIED)
-            client = HttpClient(access, SystemClock(), settings=_QUICK)
+            client = DirectClient(access, SystemClock(), settings=_QUICK)
         except KubeconfigError as error:
             return str(error)
         try:

@@ -16,7 +16,7 @@ from kajitori.api.errors import Forbidden, NotFound, StatusError, Unauthorized
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.yaml_documents import load_yaml
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import TransportSettings
@@ -86,7 +86,7 @@ async def trusted_ca(server: str, wanted: str, clock: Clock) -> bytes:
 
 async def _cluster_info(server: str, access: ClusterAccess, clock: Clock) -> tuple[bytes, Mapping[str, str]]:
     """The CAs that the server names, PEM, and the response's headers. Raises CommandError."""
-    client = HttpClient(access, clock, settings=_QUICK)
+    client = DirectClient(access, clock, settings=_QUICK)
     try:
         code, headers, body = await client.raw("GET", CLUSTER_INFO)
     except Disconnected as error:
@@ -124,7 +124,7 @@ def _reject_other_time(server: str, headers: Mapping[str, str], now_s: float) ->
 
 def bootstrap_client(server: str, ca: bytes, token: str, clock: Clock) -> HttpClient:
     access = ClusterAccess(server=f"https://{server}", certificate_authority=ca, token=token)
-    return HttpClient(access, clock, settings=_QUICK)
+    return DirectClient(access, clock, settings=_QUICK)
 
 
 async def read_facts(client: Client, server: str) -> ClusterFacts:

@@ -18,7 +18,7 @@ from kajitori.app.commands.options import JoinOptions, UpOptions
 from kajitori.app.commands.start import start
 from kajitori.app.commands.up import up
 from kajitori.app.settings.secure_defaults import confined
-from kajitori.client.http import HttpClient
+from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.cluster.certificates.machine_identity import Identity, write_identity
@@ -114,7 +114,7 @@ async def node_identity(
             client_certificate=identity.certificate,
             client_key=identity.key,
         )
-        itself = HttpClient(access, clock)
+        itself = DirectClient(access, clock)
         try:
             return await signed_pair(itself, name, purpose, clock, names)
         finally:

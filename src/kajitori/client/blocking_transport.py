@@ -1,0 +1,119 @@
+"""The requests of the synchronous client, with the rules of `UserTransport`. Only a GET waits for `Retry-After`, so
+that a test sees a rejected write."""
+
+import http.client
+import os
+import threading
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+from kajitori.client.blocking_connection import BlockingConnection
+from kajitori.client.credential_provider import Credential
+from kajitori.client.credentials import Authorization, tls_context
+from kajitori.client.interface import Disconnected
+from kajitori.client.kubeconfig import ClusterAccess, proxy_of, with_credential
+from kajitori.client.proxies import proxy_from_environment
+from kajitori.client.responses import RETRIES_MAX, decompress, retry_delay_s
+from kajitori.client.wire import WireResponse
+from kajitori.kit.clock import SystemClock
+from kajitori.kit.system.sockets import is_readable
+
+TIMEOUT_S = 60.0
+__tracebackhide__ = True
+"""Keeps pytest from printing the arguments of these functions, which may be Secrets."""
+
+Headers = Mapping[str, str | tuple[str, ...]]
+
+
+class _Session:
+    """One thread's connection, with one credential."""
+
+    def __init__(self, access: ClusterAccess, credential: Credential | None) -> None:
+        self.credential = credential
+        access = with_credential(access, credential) if credential else access
+        self._authorization = Authorization(access, SystemClock())
+        self.connection = BlockingConnection(
+            access.server, tls_context(access), proxy_of(access), access.timeout_s or TIMEOUT_S, access.tls_server_name
+        )
+
+    def exchange(self, method: str, target: str, body: bytes, headers: Headers) -> WireResponse:
+        """A GET is repeated once, because the server may close an idle connection at any moment."""
+        if authorization := self._authorization.current():
+            headers = {**headers, "Authorization": authorization}
+        try:
+            return self._send(method, target, body, headers)
+        except (OSError, http.client.HTTPException):
+            if method != "GET":
+                raise
+        return self._send(method, target, body, headers)
+
+    def _send(self, method: str, target: str, body: bytes, headers: Headers) -> WireResponse:
+        connection = self.connection
+        if connection.sock is not None and is_readable(connection.sock):
+            connection.close()  # the server has closed it; the request opens it again
+        try:
+            connection.putrequest(method, target, skip_accept_encoding=True)
+            for name, values in {**headers, "Content-Length": str(len(body))}.items():
+                for value in (values,) if isinstance(values, str) else values:
+                    connection.putheader(name, value)
+            connection.endheaders(body or None)
+            response = connection.getresponse()
+            responded = {name.lower(): value for name, value in response.getheaders()}
+            return WireResponse(response.status, responded, response.read())
+        except BaseException:
+            connection.close()
+            raise
+
+
+class BlockingTransport:
+    """Thread-safe: each thread has a separate connection."""
+
+    def __init__(self, access: ClusterAccess) -> None:
+        self._access = replace(access, proxy_url=access.proxy_url or proxy_from_environment(access.server, os.environ))
+        self._prefix = urlsplit(access.server).path.rstrip("/")
+        self._sessions: dict[tuple[int, int], _Session] = {}
+        """By process and thread."""
+
+    def request(self, method: str, target: str, body: bytes, headers: Headers) -> WireResponse:
+        """Raises OSError."""
+        if not self._access.disable_compression:
+            headers = {"Accept-Encoding": "gzip", **headers}
+        try:
+            for retries in range(RETRIES_MAX + 1):
+                session = self._session()
+                response = session.exchange(method, self._prefix + target, body, headers)
+                if retries == RETRIES_MAX or not self._prepare_retry(method, response, session.credential):
+                    break
+        except Disconnected as error:
+            raise ConnectionError(str(error)) from error
+        if response.headers.get("content-encoding") == "gzip":
+            response.body = decompress(response.body)
+        return response
+
+    def close(self) -> None:
+        for session in list(self._sessions.values()):
+            session.connection.close()
+
+    def _prepare_retry(self, method: str, response: WireResponse, used: Credential | None) -> bool:
+        if used and (provider := self._access.provider):
+            if response.status == http.client.UNAUTHORIZED:
+                return provider.renew(used, time.time())
+            provider.note_accepted(used)
+        delay_s = retry_delay_s(response.status, response.headers.get("retry-after", ""))
+        if delay_s is None or method != "GET":
+            return False
+        time.sleep(delay_s)
+        return True
+
+    def _session(self) -> _Session:
+        provider, key = self._access.provider, (os.getpid(), threading.get_ident())
+        if provider and provider.credential.expires_s <= time.time():
+            provider.renew(provider.credential, time.time())
+        credential = provider.credential if provider else None
+        if key in self._sessions and self._sessions[key].credential is not credential:
+            self._sessions.pop(key).connection.close()
+        if key not in self._sessions:
+            self._sessions[key] = _Session(self._access, credential)
+        return self._sessions[key]

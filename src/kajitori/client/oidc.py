@@ -1,0 +1,98 @@
+"""A kubeconfig's `auth-provider: oidc`: uses its ID token, and refreshes an expired one (RFC 6749, section 6)."""
+
+import base64
+import http.client
+import os
+import time
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from urllib.parse import quote_plus, urlencode, urlsplit
+
+import orjson
+
+from kajitori.api.meta import Object
+from kajitori.client.blocking_connection import BlockingConnection
+from kajitori.client.credential_provider import Credential
+from kajitori.client.kubeconfig_editing import editing
+from kajitori.client.proxies import Proxy, proxy_from_environment
+from kajitori.client.trusted_cas import trusting
+from kajitori.configuration.section import Section, read_file
+from kajitori.kit.errors import CommandError
+
+EARLY_S = 10.0
+"""A token is refreshed this long before it expires, as in client-go."""
+TIMEOUT_S = 30.0
+RESPONSE_BYTES_MAX = 1 << 20
+_ERRORS = (OSError, ValueError, LookupError, TypeError, AttributeError, http.client.HTTPException, CommandError)
+
+
+class _Rejected(ValueError):
+    """The issuer has responded with an error."""
+
+
+def get_id_token(config: Section, user: str) -> Credential:
+    """New tokens are saved in the kubeconfig, as kubectl does, because an issuer may accept a refresh token only once.
+    Raises BadConfiguration."""
+    if found := _valid_token(config):
+        return found
+    try:
+        with editing(config.file, adds_credentials=False) as document:
+            entries = {each.get("name"): each for each in document["users"]}
+            stored = entries[user]["user"]["auth-provider"]["config"]
+            config = replace(config, fields=stored)
+            if not _valid_token(config):  # or another program has refreshed it
+                stored.update(_refresh(config))
+    except _ERRORS as error:
+        raise config.error("id-token", f"has expired and cannot be refreshed ({error}): log in again") from error
+    return _parse_token(config)
+
+
+def _valid_token(config: Section) -> Credential | None:
+    found = _parse_token(config) if config.text("id-token") else None
+    return found if found and time.time() < found.expires_s else None
+
+
+def _parse_token(config: Section) -> Credential:
+    token = config.text("id-token").strip()
+    try:
+        _, claims, _ = token.split(".") if token.isprintable() else []
+        return Credential(token, expires_s=orjson.loads(base64.urlsafe_b64decode(claims + "=="))["exp"] - EARLY_S)
+    except _ERRORS:
+        raise config.error("id-token", "is not a JWT with an expiry: log in again") from None
+
+
+def _refresh(config: Section) -> dict[str, str]:
+    """Issuers take the client's secret either in a header or in the form."""
+    if not (refresh_token := config.text("refresh-token")):
+        raise ValueError("there is no refresh-token")
+    issuer = config.text("idp-issuer-url", required=True).rstrip("/")
+    endpoint = _request(config, f"{issuer}/.well-known/openid-configuration", {}, {})["token_endpoint"]
+    form = {"grant_type": "refresh_token", "refresh_token": refresh_token}
+    client = {"client_id": config.text("client-id", required=True), "client_secret": config.text("client-secret")}
+    basic = base64.b64encode(":".join(map(quote_plus, client.values())).encode()).decode()
+    try:
+        tokens = _request(config, endpoint, form, {"Authorization": f"Basic {basic}"})
+    except _Rejected:
+        tokens = _request(config, endpoint, form | {name: value for name, value in client.items() if value}, {})
+    if not tokens.get("id_token"):
+        raise ValueError("the issuer sent no id_token")
+    return {"id-token": tokens["id_token"], "refresh-token": tokens.get("refresh_token") or refresh_token}
+
+
+def _request(config: Section, url: str, form: dict[str, str], headers: dict[str, str]) -> Object:
+    file = config.text("idp-certificate-authority")
+    cas = config.binary("idp-certificate-authority-data") or (read_file(Path(file)) if file else b"")
+    proxy = proxy_from_environment(url, os.environ)
+    target = urlsplit(url)._replace(scheme="", netloc="").geturl()
+    with closing(BlockingConnection(url, trusting(cas), Proxy.parse(proxy) if proxy else None, TIMEOUT_S)) as link:
+        if form:
+            link.request(
+                "POST", target, urlencode(form), headers | {"Content-Type": "application/x-www-form-urlencoded"}
+            )
+        else:
+            link.request("GET", target)
+        with link.getresponse() as response:
+            if response.status != http.client.OK:
+                raise _Rejected(f"{url} responded with {response.status}")
+            return dict(orjson.loads(response.read(RESPONSE_BYTES_MAX)))
