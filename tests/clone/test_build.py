@@ -68,6 +68,7 @@ def test_no_value_of_a_secret_and_no_real_address_is_stored_or_reported():
     everything = b"".join(record.value for record in copy.records) + copy.report.text().encode()
     assert [text for text in (b"hunter2", b"aHVudGVyMg", b"192.0.2.", b"2001:db8") if text in everything] == []
     assert {name: each["data"] for name, each in stored(copy, "Secret").items()} == {
+        "broken": {"a": "cmVkYWN0ZWQ="},
         "db": {"password": b64(b"redacted")},
         "plain": {"a": b64(b"redacted")},
         "pull": {".dockerconfigjson": b64(b'{"auths":{}}')},

@@ -40,7 +40,8 @@ def test_a_directory_with_typed_lists_is_read(tmp_path):
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        (b"\x1f\x8b\xff", "is not text"),
+        (b"\x1f\x8b\xff", "incomplete archive"),
+        (b"\x1f\xff", "is not text"),
         (b"data: {password: hunter2", "is neither YAML nor JSON"),
         (b"NAME READY\nhunter2 1/1", "has an entry without apiVersion"),
         (b"kind: List\nitems: [{kind: Pod, apiVersion: v1, metadata: hunter2}]", "has an entry without apiVersion"),

@@ -42,7 +42,7 @@ class OnlyReads:
         assert method == "GET"
         return await self._client.raw(method, path)
 
-    async def list(self, resource, *, limit, continue_token):
+    async def list(self, resource, namespace, *, limit, continue_token="", **selectors):
         if resource.kind == "Pod" and continue_token and not self.has_expired:
             self.has_expired = True
             raise Expired("the continue token is too old")
@@ -101,3 +101,23 @@ def test_a_viewer_gets_a_copy_if_nodes_can_be_listed():
     assert list(stored(copy, "Node")) == ["simulated-1"]
     assert "  secrets: status 403\n" in copy.report.text()
     assert "  pods.metrics.k8s.io\n" in copy.report.text()
+
+
+@pytest.mark.parametrize("failing", ["/apis/policy/v1", "poddisruptionbudgets", "customresourcedefinitions"])
+def test_a_built_in_kind_that_cannot_be_read_fails_the_copy(failing):
+    class Overloaded(OnlyReads):
+        async def raw(self, method, path, headers=None):
+            is_down = path in (failing, "/apis/metrics.k8s.io/v1beta1")
+            return (503, {}, b"overloaded") if is_down else await super().raw(method, path)
+
+        async def list(self, resource, *arguments, **options):
+            if resource.plural == failing:
+                raise TooManyRequests("overloaded")
+            return await super().list(resource, *arguments, **options)
+
+    async def scenario():
+        async with simulated_cluster(nodes=0) as cluster:
+            with pytest.raises(CloneError, match=f"{failing.removeprefix('/apis/')} of prod.*overloaded"):
+                await live.read_cluster(Overloaded(cluster.client), "prod")
+
+    asyncio.run(scenario())

@@ -6,12 +6,13 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from kajitori.api.errors import StatusError
-from kajitori.api.kinds.core import NODE, POD
+from kajitori.api.kinds.core import EVENT, NODE, POD
 from kajitori.api.meta import name_of, namespace_of
 from kajitori.apiserver.store.documents import encode, key_in_store
-from kajitori.clone import addresses, caveats, helm, lifecycle, nodes, revisions, secrets, stand_ins
+from kajitori.clone import addresses, caveats, helm, lifecycle, nodes, redacted, revisions, secrets, stand_ins
 from kajitori.clone.decoding import MALFORMED, decode
 from kajitori.clone.inventory import Inventory
+from kajitori.clone.kinds import LEFT_OUT
 from kajitori.clone.report import Report
 from kajitori.clone.source import CloneError, Source
 from kajitori.sim.groups import NODES_MAX
@@ -38,6 +39,7 @@ def build_copy(
 ) -> Copy:
     """`other_nodes` are the names of the simulated nodes that the cluster gets besides. The objects of `source` are
     used up. Raises CloneError."""
+    _reject_incomplete(source)
     inventory = decode(source, now_s)
     _check_nodes(inventory, source.name, other_nodes)
     try:
@@ -55,6 +57,15 @@ def build_copy(
     return Copy(headline, records, inventory.report)
 
 
+def _reject_incomplete(source: Source) -> None:
+    """A copy without some budgets or pods would give wrong results."""
+    unused = {each.kind for each in (*LEFT_OUT, EVENT)}
+    for (_, kind), reason in sorted(source.failed.items()):
+        if kind not in unused:
+            remedy = "collect the dump again, or remove that file to do without them"
+            raise CloneError(f"{source.name} lacks objects of kind {kind}, because {reason}: {remedy}")
+
+
 def _check_nodes(inventory: Inventory, name: str, other_nodes: Collection[str]) -> None:
     names = set(map(name_of, inventory.of(NODE)))
     if not names and (invalid := inventory.report.about(NODE.kind)):
@@ -68,6 +79,7 @@ def _check_nodes(inventory: Inventory, name: str, other_nodes: Collection[str]) 
 
 
 def _adapt(inventory: Inventory, service_range: str, first_number: int) -> None:
+    redacted.drop_hidden_addresses(inventory)
     releases = helm.take_releases(inventory)
     secrets.redact(inventory)
     helm.rebuild_releases(inventory, releases)

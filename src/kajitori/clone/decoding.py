@@ -1,5 +1,7 @@
 """Turns the objects of a source into those that this server can store, as its own decoding would."""
 
+import base64
+
 from kajitori.api.errors import StatusError
 from kajitori.api.formats import path_segment_errors
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
@@ -102,6 +104,9 @@ def _conform(inventory: Inventory, resource: Resource, obj: Object) -> list[str]
     if obj["apiVersion"] == "policy/v1beta1" and not any((obj["spec"].get("selector") or {}).values()):
         obj["spec"].pop("selector", None)  # an empty selector selected no pods in this version, and selects all now
     obj["apiVersion"] = resource.api_version
+    if resource is SECRET and isinstance(data := obj.get("data"), dict):
+        # A redacted value is not base64. All values are replaced later.
+        obj["data"] = {key: value if _is_base64(value) else "" for key, value in data.items()}
     unknown = conform(resource, obj)
     metadata = obj["metadata"]
     metadata.pop("selfLink", None)
@@ -111,6 +116,14 @@ def _conform(inventory: Inventory, resource: Resource, obj: Object) -> list[str]
         metadata.pop("namespace", None)
     inventory.fill(resource, obj)
     return unknown
+
+
+def _is_base64(value: str) -> bool:
+    try:
+        base64.b64decode(value, validate=True)
+    except (ValueError, TypeError):
+        return False
+    return True
 
 
 def _missing_field(resource: Resource, obj: Object) -> str:

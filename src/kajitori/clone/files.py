@@ -1,75 +1,185 @@
-"""Reads a dump of a cluster: the YAML or JSON of one or more `kubectl get` commands, or a directory of such files."""
+"""Reads a dump of a cluster: the output of `kubectl get` or `cluster-info dump`, a support bundle, or must-gather.
 
-import codecs
+A dump of several files may have others, which are skipped and counted. A file that should have objects but cannot be
+read is not skipped: its kinds are `Source.failed`.
+"""
+
 import re
-from collections.abc import Iterator
+from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any
 
-from kajitori.api.meta import Object
-from kajitori.api.yaml_documents import YamlError, load_yaml_documents, yaml_problem
+import orjson
+
+from kajitori.api.meta import Object, name_of
+from kajitori.api.resource import Resource
+from kajitori.clone.archives import PIECE_BYTES, DumpFile, files_of, reading
+from kajitori.clone.dump_paths import Place, is_from_api, is_of_collector, kind_named, log_key_of, place_of
+from kajitori.clone.dump_text import LOG_BYTES_MAX, Contents, Unreadable, parse_contents, split_logs, tail_of, to_utf8
 from kajitori.clone.report import Action
-from kajitori.clone.source import CloneError, Source
+from kajitori.clone.source import CloneError, LogKey, Source
+from kajitori.kit.console import progress
 
 FILE_BYTES_MAX = 1 << 30
+KEPT_BYTES_MAX = 4 << 30
+"""For the files with objects and the ends of the logs together."""
+_PROGRESS_FILES = 5_000
 _SUFFIXES = (".yaml", ".yml", ".json")
-_APPENDED = re.compile(r"^(?=apiVersion: v1\nitems:|\{)", re.MULTILINE)
-"""Where the output of another command begins, if it was appended without `---`."""
 _DUMP = "write it with `kubectl get KINDS -A -o yaml`"
+_KIND = re.compile(rb'\bkind"?: ?"?([A-Za-z]+?)(?:List)?\b')
+_NOT_READ = re.compile("forbidden|could not find the requested resource", re.IGNORECASE)
+_LINE_TIME = re.compile(rb"(?m)^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{9}(?:Z|[+-][\d:]{5}) ")
+"""must-gather asks for logs with timestamps."""
 
 
-def read_dump(path: Path) -> Source:
+def read_dump(path: Path, *, with_logs: bool = False) -> Source:
     """Raises CloneError."""
-    source = Source(f"the {'directory' if path.is_dir() else 'file'} {path}")
-    for file in _files(path, source) if path.is_dir() else [path]:
-        lines = 0
+    reader = _Reader(path, with_logs)
+    with reading(path), closing(files_of(path)) as files:
+        for count, file in enumerate(files, 1):
+            reader.read(file)
+            if count % _PROGRESS_FILES == 0:
+                progress(f"read {count:,} files of {path}")
+    return reader.finish()
+
+
+class _Reader:
+    """The layout is known only when all files have been seen, so their contents wait for `finish`."""
+
+    def __init__(self, path: Path, with_logs: bool) -> None:
+        self._path = path
+        self._with_logs = with_logs
+        self._source = Source(f"the {'directory' if path.is_dir() else 'file'} {path}")
+        self._contents: dict[str, Contents] = {}
+        self._failures: list[tuple[str, Resource, str]] = []
+        self._kept_bytes = 0
+        self._is_cluster_info = False
+        """Whether the dump is the standard output of `cluster-info dump`, which by default covers two namespaces."""
+
+    def read(self, file: DumpFile) -> None:
+        if not file.name:
+            self._read_only_file(file)
+        elif (key := log_key_of(file.name)) or file.name.endswith("/logs.txt"):
+            if self._with_logs and not file.is_link:  # a link in someone's dump could show any file of this machine
+                self._read_log(file, key)
+        elif file.name.lower().endswith(_SUFFIXES) and "/._" not in f"/{file.name}":  # macOS adds those to archives
+            self._read_objects(file, place_of(file.name))
+        elif not any(part.startswith(".") for part in Path(file.name).parts):
+            self._skip(file.name, f"files whose names do not end with {', '.join(_SUFFIXES)}")
+
+    def _read_only_file(self, file: DumpFile) -> None:
+        data = self._load(file)
         try:
-            for part in _APPENDED.split(_text(file)):
-                for document in load_yaml_documents(part, lines_before=lines):
-                    source.add(list(_objects(file, document)))
-                lines += part.count("\n")
-        except OSError as error:
-            raise CloneError(f"cannot read {file}: {error.strerror}") from error
-        except UnicodeError:
-            raise CloneError(f"{file} is not text in UTF-8 or UTF-16: {_DUMP}") from None
-        except YamlError as error:
-            raise CloneError(f"{file} is neither YAML nor JSON ({yaml_problem(error)}): {_DUMP}") from None
-    return source
+            rest = self._take_logs(data)
+            self._is_cluster_info = len(rest) < len(data)
+            contents = self._contents[""] = parse_contents(rest, None)
+        except Unreadable as error:
+            raise CloneError(f"{self._path} {error}: {_DUMP}") from None
+        if contents.is_kubeconfig:
+            remedy = "put its path in KUBECONFIG, and give --from the name of a context"
+            raise CloneError(f"{self._path} is a kubeconfig: {remedy}")
+        if contents.others and not contents.objects:
+            raise CloneError(f"{self._path} has an entry without apiVersion, kind or metadata.name: {_DUMP}")
+
+    def _read_objects(self, file: DumpFile, place: Place) -> None:
+        data = self._load(file)
+        self._count(len(data))
+        if place.lists_errors and place.resource and _reports_failure(data):
+            self._failures.append((file.name, place.resource, "reports that the collector could not read them"))
+        try:
+            expected = None if place.lists_errors else place.resource
+            self._contents[file.name] = parse_contents(self._take_logs(data), expected)
+        except Unreadable as error:
+            self._contents[file.name] = Contents()
+            named = {kind_named(kind.decode()) for kind in _KIND.findall(data)} if not is_from_api(file.name) else set()
+            kinds = [place.resource] if place.resource else filter(None, named)
+            self._failures += [(file.name, kind, str(error)) for kind in kinds]
+
+    def _read_log(self, file: DumpFile, key: LogKey | None) -> None:
+        if key is None:
+            try:
+                self._take_logs(self._load(file))
+            except Unreadable:
+                self._skip(file.name, "incomplete logs")
+            return
+        log = b""
+        with file.open() as stream:
+            while piece := stream.read(PIECE_BYTES):
+                log = log[-LOG_BYTES_MAX:] + piece
+        if log or not key.previous:  # collectors write an empty file if there is no previous container
+            self._keep_log(key, _LINE_TIME.sub(b"", tail_of(log)))
+
+    def _take_logs(self, data: bytes) -> bytes:
+        """Returns the rest. Raises Unreadable."""
+        rest, logs = split_logs(data) if b"==== START" in data else (data, {})
+        for key, log in logs.items() if self._with_logs else ():
+            self._keep_log(key, log)
+        return rest
+
+    def _keep_log(self, key: LogKey, log: bytes) -> None:
+        self._count(len(log))
+        self._source.logs[key] = log
+
+    def _load(self, file: DumpFile) -> bytes:
+        pieces, size_bytes = [], 0
+        with file.open() as stream:
+            while piece := stream.read(PIECE_BYTES):
+                pieces.append(piece)
+                size_bytes += len(piece)
+                if size_bytes > FILE_BYTES_MAX:
+                    problem = f"{file.name or self._path} is larger than {FILE_BYTES_MAX >> 30} GiB"
+                    raise CloneError(f"{problem}: split it into files in one directory")
+        return to_utf8(b"".join(pieces))
+
+    def _count(self, size_bytes: int) -> None:
+        self._kept_bytes += size_bytes
+        if self._kept_bytes > KEPT_BYTES_MAX:
+            raise CloneError(f"{self._path} has more than {KEPT_BYTES_MAX >> 30} GiB to read: remove some namespaces")
+
+    def _skip(self, name: str, reason: str) -> None:
+        self._source.skipped.append(name)
+        self._source.report.add(Action.LEFT_OUT, reason, name)
+
+    def finish(self) -> Source:
+        source, has_layout = self._source, any(map(is_of_collector, self._contents))
+        for name, contents in sorted(self._contents.items()):
+            if not contents.kinds or (has_layout and not is_from_api(name)):
+                self._skip(name or self._path.name, "files without objects of the cluster")
+                continue
+            if contents.others:
+                self._skip(f"{contents.others:,} in {name or self._path.name}", "entries that are not objects")
+            _add_contents(source, contents, place_of(name).namespace)
+        for name, kind, reason in self._failures:
+            if not has_layout or is_from_api(name):
+                source.failed[kind.group, kind.kind] = f"{name} {reason}"
+        source.objects = list({_identity(obj): obj for obj in source.objects}.values())
+        if self._is_cluster_info:
+            namespaces = {obj["metadata"].get("namespace") for obj in source.objects} - {None}
+            source.namespaces = dict.fromkeys(source.kinds - {("", "Node")}, namespaces)
+        return source
 
 
-def _files(directory: Path, source: Source) -> Iterator[Path]:
-    for path in sorted(each for each in directory.rglob("*") if not each.is_dir()):
-        name = path.relative_to(directory)
-        if path.suffix.lower() in _SUFFIXES:
-            yield path
-        elif not any(part.startswith(".") for part in name.parts):
-            source.report.add(Action.LEFT_OUT, f"files whose names do not end with {', '.join(_SUFFIXES)}", str(name))
+def _add_contents(source: Source, contents: Contents, namespace: str) -> None:
+    """`namespace` is the one in the file's path, which counts only if its objects agree."""
+    is_scoped = namespace and all(obj["metadata"].get("namespace") == namespace for obj in contents.objects)
+    for kind in contents.kinds:
+        if not is_scoped:
+            source.namespaces.pop(kind, None)
+        elif kind in source.namespaces or kind not in source.kinds:
+            source.namespaces.setdefault(kind, set()).add(namespace)
+    source.kinds |= contents.kinds
+    source.add(contents.objects)
+    source.time_s = max(filter(None, (source.time_s, contents.time_s)), default=None)
 
 
-def _text(file: Path) -> str:
-    """Windows PowerShell redirects output as UTF-16."""
-    with file.open("rb") as stream:
-        data = stream.read(FILE_BYTES_MAX + 1)
-    if len(data) > FILE_BYTES_MAX:
-        raise CloneError(f"{file} is larger than {FILE_BYTES_MAX >> 30} GiB: split it into files in one directory")
-    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_wide else "utf-8-sig").replace("\r\n", "\n")
+def _identity(obj: Object) -> object:
+    """Collectors write some objects twice."""
+    metadata = obj["metadata"]
+    return obj["apiVersion"], obj["kind"], metadata.get("namespace"), name_of(obj), metadata.get("uid") or id(obj)
 
 
-def _objects(file: Path, document: Any) -> Iterator[Object]:
-    """The items of a list such as PodList do not name their kind."""
-    kind = document.get("kind") if isinstance(document, dict) else None
-    if kind == "Config" and "contexts" in document:
-        raise CloneError(f"{file} is a kubeconfig: put its path in KUBECONFIG, and give --from the name of a context")
-    items, common = [document], {}
-    if isinstance(kind, str) and kind.endswith("List") and isinstance(document.get("items", 0), list | None):
-        if isinstance(metadata := document.get("metadata"), dict) and metadata.get("continue"):
-            raise CloneError(f"{file} has only the first page of a {kind}: {_DUMP}")
-        items = document["items"] or []
-        common = {"apiVersion": document.get("apiVersion"), "kind": kind.removesuffix("List")}
-    for item in items:
-        obj = common | item if isinstance(item, dict) else {}
-        name = obj["metadata"].get("name") if isinstance(obj.get("metadata"), dict) else None
-        if not all(isinstance(text, str) and text for text in (obj.get("apiVersion"), obj.get("kind"), name)):
-            raise CloneError(f"{file} has an entry without apiVersion, kind or metadata.name: {_DUMP}")
-        yield obj
+def _reports_failure(errors: bytes) -> bool:
+    """For a support bundle's list of errors, or map of them by namespace. A missing permission or kind is none."""
+    with suppress(ValueError, TypeError):
+        found = orjson.loads(errors or b"[]") or []
+        return not all(map(_NOT_READ.search, found.values() if isinstance(found, dict) else found))
+    return True

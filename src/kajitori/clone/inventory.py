@@ -19,7 +19,7 @@ class Inventory:
         self.report = source.report
         self.served = {(each.api_version, each.kind) for each in built_in()}
         """The apiVersion and kind of everything that the copy serves."""
-        self._kinds = source.kinds
+        self._source = source
         self._objects: dict[Resource, dict[ObjectKey, Object]] = {}
         self._now, self._rng = timestamp(now_s), BlockRandom()
 
@@ -32,8 +32,8 @@ class Inventory:
     def get(self, resource: Resource, name: str, namespace: str = "") -> Object | None:
         return self._objects.get(resource, {}).get(ObjectKey(namespace if resource.namespaced else "", name))
 
-    def was_read(self, resource: Resource) -> bool:
-        return (resource.group, resource.kind) in self._kinds
+    def was_read(self, resource: Resource, namespace: str = "") -> bool:
+        return self._source.was_read((resource.group, resource.kind), namespace)
 
     def fill(self, resource: Resource, obj: Object) -> None:
         """Add what a server would have: an object may come from an older version, or from a manifest."""

@@ -47,5 +47,9 @@ def builtin(api_version: str, kind: str) -> Resource | None:
     return _listable().get((api_version, kind)) or _listable().get((present, kind))
 
 
+def is_builtin_version(api_version: str) -> bool:
+    return any(builtin(api_version, kind) for _, kind in _listable())
+
+
 def defined_by(definition: Object) -> GroupKind:
     return definition["spec"]["group"], definition["spec"]["names"]["kind"]

@@ -7,17 +7,14 @@ from http import HTTPStatus
 from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.kinds import core, events
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
-from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.client.discovery import discover
 from kajitori.client.interface import Client
-from kajitori.clone.kinds import NOT_SERVED, builtin, defined_by
+from kajitori.client.paging import list_all
+from kajitori.clone.kinds import NOT_SERVED, builtin, defined_by, is_builtin_version
 from kajitori.clone.report import Action
 from kajitori.clone.source import CloneError, GroupKind, Source
 
-PAGE = 500
-ATTEMPTS = 3
-THROTTLED_S = 2.0
 _UNREADABLE = "kinds that could not be read"
 
 
@@ -60,37 +57,22 @@ async def _discover(client: Client, source: Source) -> list[Resource]:
         raise
     except StatusError as error:
         raise CloneError(f"{source.name} does not list its kinds: check it with `kubectl api-resources`") from error
-    for name in discovery.failed:
+    for name, reason in discovery.failed.items():
+        if is_builtin_version(name):
+            raise CloneError(f"cannot read the API {name} of {source.name} ({reason}): try again")
         source.report.add(Action.LEFT_OUT, _UNREADABLE, name, "unavailable")
     return [each for each in discovery.resources if "list" in each.verbs]
 
 
 async def _read(client: Client, resource: Resource, source: Source) -> None:
-    """A kind is read completely or not at all. A list that has expired or was throttled begins again."""
-    for attempt in range(1, ATTEMPTS + 1):
-        try:
-            source.add(await _list(client, resource))
-        except Unauthorized:
-            raise
-        except StatusError as error:
-            if error.status_code == HTTPStatus.GONE and attempt < ATTEMPTS:
-                continue
-            if error.status_code == HTTPStatus.TOO_MANY_REQUESTS and attempt < ATTEMPTS:
-                await asyncio.sleep(THROTTLED_S * attempt)
-                continue
-            if resource is core.POD or _is(resource, core.NODE):
-                raise CloneError(f"cannot list the {resource.plural} of {source.name}: {error}") from error
-            source.report.add(Action.LEFT_OUT, _UNREADABLE, resource.qualified_name, f"status {error.status_code}")
-        else:
-            source.kinds.add((resource.group, resource.kind))
-        return
-
-
-async def _list(client: Client, resource: Resource) -> list[Object]:
-    objects: list[Object] = []
-    token = ""
-    while True:
-        page = await client.list(resource, limit=PAGE, continue_token=token)
-        objects += page.items
-        if not (token := page.continue_token):
-            return objects
+    """A kind is read completely or not at all. A built-in one may be missing only for lack of a permission."""
+    try:
+        source.add(await list_all(client, resource))
+        source.kinds.add((resource.group, resource.kind))
+    except Unauthorized:
+        raise
+    except StatusError as error:
+        has_failed = error.status_code != HTTPStatus.FORBIDDEN and builtin(resource.api_version, resource.kind)
+        if has_failed or resource is core.POD or _is(resource, core.NODE):
+            raise CloneError(f"cannot list the {resource.plural} of {source.name}: {error}") from error
+        source.report.add(Action.LEFT_OUT, _UNREADABLE, resource.qualified_name, f"status {error.status_code}")

@@ -39,7 +39,9 @@ class Report:
         for action, reason, entries in self._sorted():
             counts = Counter(kind for kind, _ in entries if kind)
             names = [*(f"{count:,} {kind}" for kind, count in counts.items()), *(n for k, n in entries if not k)]
-            more = f" and {len(names) - _NAMED_MAX} more kinds" if len(names) > _NAMED_MAX else ""
+            more = (
+                f" and {len(names) - _NAMED_MAX:,} more{' kinds' if counts else ''}" if len(names) > _NAMED_MAX else ""
+            )
             yield printable(f"{action}: {reason} ({', '.join(names[:_NAMED_MAX])}{more})")
 
     def text(self) -> str:

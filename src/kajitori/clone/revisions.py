@@ -56,7 +56,7 @@ def _add_replica_sets(inventory: Inventory, pods: dict[str, list[Object]]) -> No
         if reference["kind"] != REPLICA_SET.kind or inventory.get(REPLICA_SET, name, namespace) or not digest:
             continue
         deployment = inventory.get(DEPLOYMENT, name.removesuffix(f"-{digest}"), namespace)
-        if deployment is not None and not inventory.was_read(REPLICA_SET):
+        if deployment is not None and not inventory.was_read(REPLICA_SET, namespace):
             revisions[uid_of(deployment)] += 1
             made = make_replica_set(deployment, sum(map(is_active, own)), revisions[uid_of(deployment)])
             made["metadata"] |= {"name": name, "uid": reference["uid"]}

@@ -1,13 +1,14 @@
 """Adds the objects that pods need, if the source lacks them: a dump has only some kinds, and few users may read
 Secrets. Without them, a pod could not be replaced in the copy although it could in the source."""
 
+import posixpath
 from collections.abc import Iterator
 
 from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, NODE, POD, SECRET, SERVICE_ACCOUNT
 from kajitori.api.kinds.node import RUNTIME_CLASS
 from kajitori.api.kinds.scheduling import PRIORITY_CLASS
 from kajitori.api.meta import Object, namespace_of
-from kajitori.api.objects.pods import node_name, phase
+from kajitori.api.objects.pods import containers_of, node_name, phase
 from kajitori.api.resource import Resource
 from kajitori.apiserver.bootstrap.cluster import NAMESPACES
 from kajitori.clone.inventory import Inventory
@@ -42,15 +43,26 @@ def add_references(inventory: Inventory) -> None:
     for pod in inventory.of(POD):
         namespace = namespace_of(pod)
         for resource, name, body in _needed_for_admission(pod["spec"]):
-            if name and not inventory.was_read(resource) and inventory.get(resource, name, namespace) is None:
+            if (
+                name
+                and not inventory.was_read(resource, namespace)
+                and inventory.get(resource, name, namespace) is None
+            ):
                 inventory.add(resource, _UNREAD, {"metadata": {"name": name, "namespace": namespace}, **body})
         for each in references.references_of(pod) if _has_started(pod) else ():
             resource = SECRET if each.kind == references.SECRET else CONFIG_MAP
-            if each.name and not inventory.was_read(resource):
+            if each.name and not inventory.was_read(resource, namespace):
                 body = {"metadata": {"name": each.name, "namespace": namespace}}
                 found = inventory.get(resource, each.name, namespace) or inventory.add(resource, _UNREAD, body)
-                if each.key:
-                    found.setdefault("data", {})[each.key] = encoded(PLACEHOLDER) if resource is SECRET else PLACEHOLDER
+                for key in [each.key] if each.key else _mounted_keys(pod["spec"], each.volume):
+                    found.setdefault("data", {})[key] = encoded(PLACEHOLDER) if resource is SECRET else PLACEHOLDER
+
+
+def _mounted_keys(spec: Object, volume: str) -> list[str]:
+    """The keys that containers take from a volume with `subPath`."""
+    mounts = (mount for container in containers_of(spec) for mount in container.get("volumeMounts") or ())
+    paths = (posixpath.normpath(mount.get("subPath") or ".") for mount in mounts if mount["name"] == volume)
+    return [path for path in paths if path != "." and "/" not in path]
 
 
 def _has_started(pod: Object) -> bool:
