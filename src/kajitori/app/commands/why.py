@@ -16,6 +16,7 @@ from kajitori.app.commands.options import WhyOptions
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess, Impersonation, KubeconfigError, read_user_kubeconfig
 from kajitori.client.transport import Transport, TransportSettings
+from kajitori.client.user_transport import UserTransport
 from kajitori.client.verbs import WireClient
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.clock import SystemClock
@@ -128,7 +129,7 @@ def _connected(options: WhyOptions, question: Callable[[Transport, str], Awaitab
 
     try:
         access = user_access(options)
-        transport = Transport(access, SystemClock(), "kajitori", TransportSettings())
+        transport = UserTransport(access, SystemClock(), "kajitori", TransportSettings())
     except (KubeconfigError, ValueError) as error:
         raise CommandError(str(error)) from error
     try:
