@@ -104,6 +104,7 @@ def test_only_the_end_of_a_log_is_kept_and_links_are_not_followed(tmp_path):
     [
         BUNDLE | {"cluster-resources/pod-disruption-budgets/shop.json": b'{"items": [{"met'},
         BUNDLE | {"cluster-resources/pod-disruption-budgets-errors.json": {"shop": "context deadline exceeded"}},
+        BUNDLE | {"cluster-resources/pod-disruption-budgets/shop.json": {"Items": [{"name": "a"}]}},
         MUST_GATHER | {"image/namespaces/shop/policy/poddisruptionbudgets.yaml": b"items: ["},
         CLUSTER_INFO | {"mine.yaml": b"items:\n- kind: PodDisruptionBudget\n  metadata: {"},
     ],

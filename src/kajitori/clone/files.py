@@ -87,7 +87,9 @@ class _Reader:
             self._failures.append((file.name, place.resource, "reports that the collector could not read them"))
         try:
             expected = None if place.lists_errors else place.resource
-            self._contents[file.name] = parse_contents(self._take_logs(data), expected)
+            contents = self._contents[file.name] = parse_contents(self._take_logs(data), expected)
+            if expected and contents.others and (is_from_api(file.name) or b'"resourceVersion"' in data):
+                self._failures.append((file.name, expected, "has entries in an unknown format"))
         except Unreadable as error:
             self._contents[file.name] = Contents()
             named = {kind_named(kind.decode()) for kind in _KIND.findall(data)} if not is_from_api(file.name) else set()
