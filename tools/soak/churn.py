@@ -1,4 +1,4 @@
-"""What is done to the real cluster: its start, a round, and the clock step."""
+"""The steps on the real cluster: its start, a round, and the clock step."""
 
 import http.client
 import os

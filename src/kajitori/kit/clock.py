@@ -103,6 +103,7 @@ class SystemClock(Clock):
         return asyncio.get_running_loop().call_later(delay_s, callback)
 
     def wake_later(self, delay_s: float, callback: Callable[[], None]) -> Timer:
+        """See the function `wake_later`."""
         detector = self._detector
         if detector is None or detector.loop is not asyncio.get_running_loop():
             detector = self._detector = StepDetector(self)
@@ -165,6 +166,7 @@ class VirtualClock(Clock):
         return timer
 
     def wake_later(self, delay_s: float, callback: Callable[[], None]) -> Timer:
+        """See the function `wake_later`."""
         return _Wakeup(self, delay_s, callback, self._wakeups)
 
     def step_wall_clock(self, step_s: float) -> None:
