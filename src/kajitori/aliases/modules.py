@@ -33,6 +33,7 @@ MOVED = {
     **_grouped("cli.options", "app.flags", "apiserver component controllers features number_or_file proxy"),
     **_grouped("cli.options", "app.flags", "scheduler table"),
     "app.test_cluster.kubelets": "sim.kubelets",
+    "apiserver.rest.right_to_create": "apiserver.rest.create_authorization",
     "cli.console": "kit.console",
     "cli.interface": "aliases.cli_interface",
     "cli.options.cluster": "cluster.datadir.options",

@@ -108,6 +108,13 @@ class Loop(Generic[K]):
         raise NotImplementedError
 
     def look_again(self) -> None:
+        """The released name of `requeue_all`. The manager calls it, so that a subclass may override either.
+
+        :meta private:
+        """
+        self.requeue_all()
+
+    def requeue_all(self) -> None:
         """Requeue all keys after `run` has stopped: its queue was lost, and another leader may have acted since.
 
         :meta private:
@@ -174,7 +181,7 @@ class Controller(Loop[ObjectKey]):
         for source in self.sources():
             self.context.informer(source.resource).subscribe(self._handler(source), only=source.only)
 
-    def look_again(self) -> None:
+    def requeue_all(self) -> None:
         for source in self.sources():
             for obj in self.context.informer(source.resource).list():
                 for key in source.keys(obj):

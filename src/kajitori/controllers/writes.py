@@ -58,7 +58,7 @@ class Writes:
         if self._informers.get(kind := _kind(informer.resource)) is informer:
             del self._informers[kind]
 
-    async def _responded(self, write: Awaitable[T]) -> T:
+    async def _count_in_flight(self, write: Awaitable[T]) -> T:
         self.under_way += 1
         try:
             return await write
@@ -73,7 +73,7 @@ class Writes:
     async def create_unseen(self, resource: Resource, obj: Object, namespace: str | None = None) -> Object:
         """Create without waiting for the cache. Pass the results to `see` before you read it again."""
         try:
-            return await self._responded(self._client.create(resource, obj, namespace))
+            return await self._count_in_flight(self._client.create(resource, obj, namespace))
         except (Disconnected, Timeout):
             # The object may have been created anyway; with a generated name the next round would create a second one.
             if _kind(resource) in self._informers and labels_of(obj):
@@ -97,7 +97,7 @@ class Writes:
         return await self._until(resource, obj, lambda cached: _at_least(cached, obj))
 
     async def update(self, resource: Resource, obj: Object, *, subresource: str | None = None) -> Object:
-        updated = await self._responded(self._client.update(resource, obj, subresource=subresource))
+        updated = await self._count_in_flight(self._client.update(resource, obj, subresource=subresource))
         await self._until(resource, updated, lambda cached: cached is None or _at_least(cached, updated))
         return updated
 
@@ -117,7 +117,7 @@ class Writes:
         subresource: str | None = None,
     ) -> Object:
         key = key_of(obj)
-        patched = await self._responded(
+        patched = await self._count_in_flight(
             self._client.patch(
                 resource, key.name, patch, key.namespace or None, patch_type=patch_type, subresource=subresource
             )
@@ -138,7 +138,7 @@ class Writes:
         when the server has a newer version."""
         key = key_of(obj)
         try:
-            await self._responded(
+            await self._count_in_flight(
                 self._client.delete(
                     resource,
                     key.name,

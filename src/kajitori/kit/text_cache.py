@@ -15,9 +15,9 @@ def text_cache(entries_max: int, length_max: int) -> Callable[[Callable[[str], T
         kept = lru_cache(maxsize=entries_max)(function)
 
         @wraps(function)
-        def respond(text: str) -> T:
+        def call_cached(text: str) -> T:
             return kept(text) if len(text) <= length_max else function(text)
 
-        return respond
+        return call_cached
 
     return decorate

@@ -30,7 +30,7 @@ def _has_changed(annotation: str, obj: Object, old: Object | None) -> bool:
 class _RuleCheck(RestHooks):
     """Rejects invalid rules, so that no test continues without them."""
 
-    def settle(self, obj: Object, old: Object | None) -> None:
+    def prepare(self, obj: Object, old: Object | None) -> None:
         if name_of(obj) != NAME:
             return
         if namespace_of(obj) == NAMESPACE:
@@ -44,14 +44,14 @@ class _RuleCheck(RestHooks):
 
 
 class _LoadCheck(RestHooks):
-    def settle(self, obj: Object, old: Object | None) -> None:
+    def prepare(self, obj: Object, old: Object | None) -> None:
         if load_of(obj) is None and _has_changed(LOAD, obj, old):
             why = f"must be a whole number of requests per second, from 0 to {LOAD_MAX}"
             raise Invalid.of("", "Service", name_of(obj), [forbidden(f"metadata.annotations[{LOAD}]", why)])
 
 
 class _FailureCheck(RestHooks):
-    def settle(self, obj: Object, old: Object | None) -> None:
+    def prepare(self, obj: Object, old: Object | None) -> None:
         if FAILURE in annotations_of(obj) and not failure_of(obj) and _has_changed(FAILURE, obj, old):
             why = f"must be {' or '.join(FAILURES)}; remove the annotation to recover the node"
             raise Invalid.of("", "Node", name_of(obj), [forbidden(f"metadata.annotations[{FAILURE}]", why)])

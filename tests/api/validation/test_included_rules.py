@@ -1,7 +1,7 @@
 """The shortcuts that keep CEL out of an idle API server."""
 
 from kajitori.api.gateway.definitions import definitions
-from kajitori.api.schema.rules import RULES, only_fixes_spec
+from kajitori.api.schema.rules import RULES, has_only_immutability_rules
 from kajitori.api.validation.custom_resources import validate_definition
 from kajitori.api.validation.definition_schemas import root_schema
 from kajitori.apiserver.customresources.validation import CustomValidation
@@ -30,9 +30,9 @@ def test_a_changed_rule_of_the_gateway_api_is_compiled():
 
 
 def test_only_immutability_within_the_spec_is_decided_without_cel():
-    assert only_fixes_spec(schema_with(spec=FIXED))
-    assert not only_fixes_spec(schema_with(spec=FIXED, status=FIXED))
-    assert not only_fixes_spec(schema_with(spec={"type": "string", RULES: [{"rule": "self != ''"}]}))
+    assert has_only_immutability_rules(schema_with(spec=FIXED))
+    assert not has_only_immutability_rules(schema_with(spec=FIXED, status=FIXED))
+    assert not has_only_immutability_rules(schema_with(spec={"type": "string", RULES: [{"rule": "self != ''"}]}))
     validation, old = CustomValidation(schema_with(spec=FIXED)), {"metadata": {}, "spec": {"a": "x"}}
     assert validation.validate(old) == validation.revalidate(old, old) == []
     assert [error.field for error in validation.revalidate({**old, "spec": {"a": "y"}}, old)] == ["spec.a"]

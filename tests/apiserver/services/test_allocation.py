@@ -38,7 +38,7 @@ class World:
         kind = core.SERVICE
         assert kind.prepare_update and kind.revalidate
         kind.prepare_update(new, old)
-        self.hooks.settle(new, old)
+        self.hooks.prepare(new, old)
         assert [str(error) for error in kind.revalidate(new, old)] == []
         asyncio.run(self.hooks.before_update(new, old, WRITE))
         return self.objects.put(core.SERVICE, new)

@@ -21,7 +21,7 @@ from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.etcd import membership, trust
 from kajitori.cluster.etcd.cluster import reject_superseded
 from kajitori.cluster.etcd.maintenance import UNBORN_MAX_S, Maintenance
-from kajitori.cluster.etcd.member import known_members, permit_birth, remember_members, store_url
+from kajitori.cluster.etcd.member import known_members, remember_members, store_url, write_initial_cluster
 from kajitori.cluster.etcd.move import forget_servers
 from kajitori.cluster.etcd.process import command, read_record
 from kajitori.cluster.etcd.versions import reject_incompatible
@@ -49,7 +49,7 @@ def layout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Layout:
 
 
 def test_a_member_listens_where_others_reach_it(layout: Layout) -> None:
-    permit_birth(layout, {"node-1": "https://192.0.2.1:2380", "second": "https://192.0.2.7:2380"}, joins=True)
+    write_initial_cluster(layout, {"node-1": "https://192.0.2.1:2380", "second": "https://192.0.2.7:2380"}, joins=True)
     words = command(layout, JOINED)
     assert "--listen-client-urls=https://127.0.0.1:2379,https://192.0.2.7:2379" in words
     assert "--initial-cluster=node-1=https://192.0.2.1:2380,second=https://192.0.2.7:2380" in words
@@ -57,7 +57,7 @@ def test_a_member_listens_where_others_reach_it(layout: Layout) -> None:
 
 
 def test_member_without_nodes_listens_only_locally(layout: Layout) -> None:
-    permit_birth(layout, {"node-1": "https://127.0.0.1:2380"}, joins=False)
+    write_initial_cluster(layout, {"node-1": "https://127.0.0.1:2380"}, joins=False)
     assert "--listen-peer-urls=https://127.0.0.1:2380" in command(layout, ALONE)
 
 
@@ -65,7 +65,7 @@ def test_members_of_another_cluster_with_the_same_keys_stay_apart(layout: Layout
     """A backup is restored while other servers of the saved cluster still run."""
 
     def token() -> str:
-        permit_birth(layout, {"node-1": "https://192.0.2.1:2380"}, joins=False)
+        write_initial_cluster(layout, {"node-1": "https://192.0.2.1:2380"}, joins=False)
         assert command(layout, ALONE) == command(layout, ALONE), "an interrupted start is repeated"
         return next(word for word in command(layout, ALONE) if word.startswith("--initial-cluster-token="))
 

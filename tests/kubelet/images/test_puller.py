@@ -114,7 +114,7 @@ def test_cached_image_requires_credentials_by_policy(tmp_path, verification, loa
     assert records.may_use("sha256:1", "r.test/app", [ann])
 
 
-def test_a_slow_pull_lets_others_pass():
+def test_slow_pull_does_not_block_other_pulls():
     async def main():
         clock = VirtualClock()
         turns, began = PullLimiter(clock, at_once=1), []

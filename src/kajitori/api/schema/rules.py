@@ -12,7 +12,7 @@ def has_rules(schema: Object) -> bool:
     return next(_rules(schema), None) is not None
 
 
-def only_fixes_spec(schema: Object) -> bool:
+def has_only_immutability_rules(schema: Object) -> bool:
     """Whether all rules only make parts of `spec` immutable. They hold for a new object or an unchanged `spec`."""
     properties = dict(schema.get("properties") or {})
     spec = properties.pop("spec", {})

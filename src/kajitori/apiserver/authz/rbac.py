@@ -21,7 +21,7 @@ _Subject = tuple[str, str]
 _RoleKey = tuple[str, str]
 _Response = tuple[Verdict, str]
 _Responses = tuple[Sequence[tuple[frozenset[str], _Response]], _Response]
-"""The responses for certain object names, in order, and the response for all other names."""
+"""The decisions for certain object names, in order, and the decision for all other names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,7 @@ class RbacAuthorizer:
 
     def authorize(self, attributes: Attributes) -> tuple[Verdict, str]:
         user = attributes.user
-        question = (
+        key = (
             user.name,
             user.groups,
             attributes.verb,
@@ -76,13 +76,13 @@ class RbacAuthorizer:
             attributes.subresource,
             attributes.namespace if attributes.resource else attributes.path,
         )
-        responses = self._remembered.get(question)
-        if responses is None:
-            responses = self._remembered[question] = self._decide(attributes)
-        for names, response in responses[0]:
+        decisions = self._remembered.get(key)
+        if decisions is None:
+            decisions = self._remembered[key] = self._decide(attributes)
+        for names, decision in decisions[0]:
             if attributes.name in names:
-                return response
-        return responses[1]
+                return decision
+        return decisions[1]
 
     def rules_for(self, user: User, namespace: str) -> Iterator[Rule]:
         """All rules that a user has in a namespace; "" gives only cluster-wide ones."""

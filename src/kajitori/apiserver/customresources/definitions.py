@@ -90,7 +90,7 @@ class CustomResourceDefinitions(RestHooks):
         for unsubscribe in self._leaving.values():
             unsubscribe()
 
-    def settle(self, obj: Object, old: Object | None) -> None:
+    def prepare(self, obj: Object, old: Object | None) -> None:
         """An included CRD gives way to a release without its storage version. `before_update` checks for objects."""
         if old and is_untouched(old) and obj["spec"] != old["spec"]:
             obj["status"]["storedVersions"] = [

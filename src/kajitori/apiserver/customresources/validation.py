@@ -14,7 +14,7 @@ from kajitori.api.schema import structural_validation
 from kajitori.api.schema.compiled_validation import Predicate, compile_predicate
 from kajitori.api.schema.embedded import embedded_errors, has_embedded
 from kajitori.api.schema.ratcheting import ratcheted
-from kajitori.api.schema.rules import has_rules, only_fixes_spec
+from kajitori.api.schema.rules import has_only_immutability_rules, has_rules
 from kajitori.apiserver.customresources.scale_paths import scale_errors
 from kajitori.apiserver.offload import TooSlowForLoop, is_inline_attempt
 from kajitori.kit import shortcuts
@@ -53,7 +53,7 @@ class CustomValidation:
         self._status_schema: Object | None = (schema.get("properties") or {}).get("status")
         self._scale = scale
         self._has_rules = has_rules(schema)
-        self._only_fixes_spec = self._has_rules and only_fixes_spec(schema)
+        self._only_fixes_spec = self._has_rules and has_only_immutability_rules(schema)
         self._has_embedded = has_embedded(schema)
         self._level: Level | None = None
 

@@ -30,7 +30,7 @@ class RestHooks:
     """Steps around the writes of one resource. Override those that are needed.
 
     `default` sets defaults that need the time. As those of the kind, they count as written by the client.
-    `settle` runs before validation, on a new or changed object, for rules that depend on the cluster. It may change
+    `prepare` runs before validation, on a new or changed object, for rules that depend on the cluster. It may change
     the object and raise a StatusError.
     `before_*` run after admission and before the store, may change the (new) object, and may raise a StatusError.
     When the store then rejects the write, `rollback` gets the object so that reservations can be returned.
@@ -39,7 +39,7 @@ class RestHooks:
 
     def default(self, obj: Object) -> None: ...
 
-    def settle(self, obj: Object, old: Object | None) -> None:
+    def prepare(self, obj: Object, old: Object | None) -> None:
         """`old` is None for a new object."""
 
     async def before_create(self, obj: Object, context: WriteContext) -> None:

@@ -21,11 +21,11 @@ from kajitori.apiserver.rest.admitting import admit_mutating, admit_validating
 from kajitori.apiserver.rest.audit_body import record_audit_body
 from kajitori.apiserver.rest.backend import Backend, put, shown_bytes, stored_bytes
 from kajitori.apiserver.rest.copies import Original
+from kajitori.apiserver.rest.create_authorization import authorize_create
 from kajitori.apiserver.rest.decoding import decode_object
 from kajitori.apiserver.rest.identity import check_namespace
 from kajitori.apiserver.rest.options import WriteOptions, write_options
 from kajitori.apiserver.rest.ownership import manager_of
-from kajitori.apiserver.rest.right_to_create import check_right_to_create
 from kajitori.apiserver.rest.update_errors import invalid_object
 from kajitori.apiserver.store.documents import key_in_store
 from kajitori.kit.numbers import unsigned
@@ -137,7 +137,7 @@ async def _admitted(
     if resource.warnings is not None:
         context.warnings += resource.warnings(obj, None)
     request.object, request.name = obj, request.name or obj["metadata"]["name"]
-    await check_right_to_create(backend, context)
+    await authorize_create(backend, context)
     await admit_validating(backend, request)
     if unsigned(revision):  # upstream's store rejects it, after all other checks
         raise StatusError("resourceVersion should not be set on objects to be created")
@@ -178,7 +178,7 @@ def prepare(backend: Backend, resource: Resource, obj: Object, namespace: str) -
     if resource.prepare_create is not None:
         resource.prepare_create(obj)
     for hook in backend.hooks_of(resource):
-        hook.settle(obj, None)
+        hook.prepare(obj, None)
     if resource.counts_generation:
         obj["metadata"]["generation"] = 1
 

@@ -35,7 +35,7 @@ def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) 
         if begun and pending:
             if options.grace_period_s is None or max(_asked_s(options.grace_period_s), 0) >= pending:
                 return Marked(obj, True)  # a later request can only shorten the period
-            grace_s = _hurry(metadata, _asked_s(options.grace_period_s), now_s)
+            grace_s = _shorten_grace_period(metadata, _asked_s(options.grace_period_s), now_s)
         elif not begun:
             grace_s = rules.grace_period_s(obj, options.grace_period_s)
             metadata["deletionTimestamp"] = timestamp(now_s + grace_s)
@@ -57,7 +57,7 @@ def held_by_spec(resource: Resource, obj: Object) -> bool:
     return resource.deletes.spec_finalizers and bool((obj.get("spec") or {}).get("finalizers"))
 
 
-def may_go(resource: Resource, obj: Object) -> bool:
+def should_delete_during_update(resource: Resource, obj: Object) -> bool:
     """Whether an object that is being deleted has nothing left to wait for."""
     metadata = obj["metadata"]
     if not metadata.get("deletionTimestamp") or metadata.get("finalizers") or held_by_spec(resource, obj):
@@ -83,7 +83,7 @@ def _count(metadata: Object) -> None:
         metadata["generation"] += 1
 
 
-def _hurry(metadata: Object, grace_s: int, now_s: float) -> int:
+def _shorten_grace_period(metadata: Object, grace_s: int, now_s: float) -> int:
     """A shorter period counts from the first request for deletion, but does not end in the past."""
     ends_s = parse_timestamp(metadata["deletionTimestamp"]) - metadata["deletionGracePeriodSeconds"] + grace_s
     if ends_s < now_s:

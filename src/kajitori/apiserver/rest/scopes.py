@@ -37,7 +37,7 @@ def _everything(new: Object, old: Object) -> Object:
     return new
 
 
-def settle(resource: Resource, wanted: Object, old: Object, subresource: str, now: str) -> Object:
+def prepare_for_update(resource: Resource, wanted: Object, old: Object, subresource: str, now: str) -> Object:
     """The object to validate and store, out of what the client wants. `now` is a timestamp."""
     object_meta.keep_server_fields(wanted, old)
     metadata = wanted["metadata"]

@@ -16,7 +16,7 @@ class TaintRuleHooks(RestHooks):
         taint = obj.setdefault("spec", {}).setdefault("taint", {})
         taint["timeAdded"] = taint.get("timeAdded") or timestamp(self._clock.now())
 
-    def settle(self, obj: Object, old: Object | None) -> None:
+    def prepare(self, obj: Object, old: Object | None) -> None:
         self.default(obj)  # admission may have removed the time
         taint, before = obj["spec"]["taint"], (old or obj)["spec"]["taint"]
         if taint.get("effect") != before.get("effect") and taint["timeAdded"] == before.get("timeAdded"):

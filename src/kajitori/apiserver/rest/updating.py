@@ -33,11 +33,11 @@ from kajitori.apiserver.rest.backend import (
 from kajitori.apiserver.rest.changes import Change
 from kajitori.apiserver.rest.creating import create_object
 from kajitori.apiserver.rest.decoding import decode_object
-from kajitori.apiserver.rest.graceful_deletion import may_go
+from kajitori.apiserver.rest.graceful_deletion import should_delete_during_update
 from kajitori.apiserver.rest.identity import check_namespace, check_path, check_resource_version, uid_differs
 from kajitori.apiserver.rest.options import write_options
 from kajitori.apiserver.rest.ownership import manager_of
-from kajitori.apiserver.rest.scopes import settle, shares_spec
+from kajitori.apiserver.rest.scopes import prepare_for_update, shares_spec
 from kajitori.apiserver.rest.update_errors import check_update
 from kajitori.apiserver.store.documents import key_in_store, with_revision
 from kajitori.storage import interface as stores
@@ -185,10 +185,10 @@ async def _attempt(  # noqa: C901
         facade.take(request.object, wanted)
     check_namespace(resource, wanted["metadata"], context.namespace)
     check_resource_version(resource, wanted["metadata"], old["metadata"])
-    new = settle(resource, wanted, old, subresource, now)
+    new = prepare_for_update(resource, wanted, old, subresource, now)
     if not subresource:
         for hook in backend.hooks_of(resource):
-            hook.settle(new, old)
+            hook.prepare(new, old)
     await offloader.attempt(size, check_update, resource, new, old, subresource, context)
     if resource.warnings is not None and not subresource:
         context.warnings += resource.warnings(new, old)
@@ -236,7 +236,7 @@ async def commit(
             if same or write.dry_run:
                 await confirm(backend, resource, metadata.get("namespace", ""), metadata["name"], current.revision)
                 return shown_bytes(resource, value, current.revision, new)
-        if may_go(resource, new):
+        if should_delete_during_update(resource, new):
             revision = await remove(backend, key, current.revision, write.origin)
             gone = True
         else:

@@ -66,8 +66,8 @@ class ServiceHooks(RestHooks):
         self._unsubscribe()
         self._ips.stop()
 
-    def settle(self, obj: Object, old: Object | None) -> None:
-        self._ips.settle(obj, old)
+    def prepare(self, obj: Object, old: Object | None) -> None:
+        self._ips.prepare(obj, old)
 
     async def before_create(self, obj: Object, context: WriteContext) -> None:
         await self._reserve(obj, None, context.dry_run)

@@ -46,7 +46,7 @@ class ClusterIps:
             for network in self._networks(version):
                 yield {"cidr": str(network)}, pool.count(span_of(network), free)
 
-    def settle(self, service: Object, old: Object | None) -> None:
+    def prepare(self, service: Object, old: Object | None) -> None:
         """Settles the families and the policy of a Service. Raises Invalid for what the cluster does not offer."""
         spec, before = service["spec"], old["spec"] if old is not None else None
         if errors := address_errors(spec, before, self.families):

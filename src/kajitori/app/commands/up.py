@@ -14,7 +14,7 @@ from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.preflight import check_servers, check_settings, check_start, stored_record
 from kajitori.app.commands.start import start
 from kajitori.app.settings.features import checked_version, features_of
-from kajitori.app.settings.secure_defaults import making_room, secured, still_readable
+from kajitori.app.settings.secure_defaults import drop_conflicting_defaults, secured, still_readable
 from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir import data_dir, restore_commit
 from kajitori.cluster.datadir.failure import about_file
@@ -26,7 +26,7 @@ from kajitori.cluster.datadir.network_options import checked_domain
 from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, Role, read_record, require_record, write_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
-from kajitori.cluster.etcd.member import member_address, member_name, peer_url, permit_birth
+from kajitori.cluster.etcd.member import member_address, member_name, peer_url, write_initial_cluster
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.cluster.host.service_unit import WITHIN_SERVICE, Service
 from kajitori.cluster.sandbox.registry import registered
@@ -40,7 +40,7 @@ READY_LIMIT_S, READY_CHECK_S = 300.0, 0.5
 
 
 def up(options: UpOptions, *, in_place: bool = False) -> None:
-    """See `start` for `in_place`."""
+    """Create or start the cluster. With `in_place`, this process may become its supervisor."""
     layout = Layout(options.data_dir)
     # The `up` that has started the service holds the lock.
     with nullcontext(False) if os.environ.get(WITHIN_SERVICE) else hold_start(layout) as has_waited:
@@ -174,7 +174,7 @@ def _prepare(
         if (before is None) if secure_defaults is None else secure_defaults:
             record = secured(layout, record)
         if record.store == ETCD and before is None:
-            permit_birth(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
+            write_initial_cluster(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
         # The record is written first, so that `down --purge` recognizes an `up` that failed after this point. A
         # migration to another datastore writes it when it is complete.
         if before is None or before.store == record.store:
@@ -220,7 +220,7 @@ def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:
     store = given.get("store", before.store)
     if "store" in given and store not in STORES and not store.startswith("etcd://"):
         raise CommandError(f"--store {store}: unknown; choose {', '.join(STORES)} or etcd://HOST:PORT,...")
-    before = replace(before, apiserver=making_room(before.apiserver, given.get("apiserver", ())))
+    before = replace(before, apiserver=drop_conflicting_defaults(before.apiserver, given.get("apiserver", ())))
     given |= {name: renewed(getattr(before, name), given.get(name, ())) for name in FLAG_FIELDS}
     if "simulated_nodes" in given:
         given |= _simulated(given["simulated_nodes"])

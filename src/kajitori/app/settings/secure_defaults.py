@@ -104,10 +104,10 @@ def _overruled(default: Default, options: Sequence[str]) -> bool:
 
 def options_of(layout: Layout, remembered: Sequence[str], given: Sequence[str]) -> tuple[str, ...]:
     """The options of an API server: those that its cluster remembers, changed by those given now."""
-    return placed(layout, renewed(making_room(remembered, given), given))
+    return placed(layout, renewed(drop_conflicting_defaults(remembered, given), given))
 
 
-def making_room(remembered: Sequence[str], given: Sequence[str]) -> tuple[str, ...]:
+def drop_conflicting_defaults(remembered: Sequence[str], given: Sequence[str]) -> tuple[str, ...]:
     """The remembered options, without defaults that conflict with the options given now."""
     kept = list(remembered)
     for name, default in DEFAULTS.items():

@@ -9,7 +9,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import lock_data_dir
 from kajitori.cluster.datadir.lost_state import begin_first_start, lost_keys, set_aside
 from kajitori.cluster.datadir.record import ClusterRecord
-from kajitori.cluster.etcd.member import known_members, member_address, member_name, peer_url, permit_birth
+from kajitori.cluster.etcd.member import known_members, member_address, member_name, peer_url, write_initial_cluster
 from kajitori.kit.errors import CommandError
 from kajitori.storage.interface import StorageError
 from kajitori.storage.sqlite_file import RESTORED_SKIP, skip_revisions, stored_revision, unavailable
@@ -57,7 +57,7 @@ def _discard_datastore(layout: Layout, record: ClusterRecord) -> None:
     _reject_hiding_etcd(layout)
     set_aside(layout, [*sorted(layout.root.glob(f"{layout.store.name}*")), layout.etcd.data])
     if record.runs_etcd:
-        permit_birth(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
+        write_initial_cluster(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
 
 
 def _reject_hiding_etcd(layout: Layout) -> None:

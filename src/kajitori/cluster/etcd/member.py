@@ -44,7 +44,7 @@ def peer_url(address: str) -> str:
     return f"https://{with_port(address, PEER_PORT)}"
 
 
-def permit_birth(layout: Layout, members: dict[str, str], *, joins: bool) -> None:
+def write_initial_cluster(layout: Layout, members: dict[str, str], *, joins: bool) -> None:
     """Let a member begin without data. `members` maps names to peer URLs, its own among them.
 
     Each new cluster has a token of its own: members of one that was there before, such as the one that a backup was

@@ -14,8 +14,8 @@ from kajitori.cluster.etcd.member import (
     member_address,
     member_name,
     peer_url,
-    permit_birth,
     remember_members,
+    write_initial_cluster,
 )
 from kajitori.cluster.etcd.temporary_member import brief_member
 from kajitori.cluster.etcd.versions import installed_version, reject_incompatible
@@ -47,7 +47,7 @@ async def take_part(layout: Layout, record: ClusterRecord, clock: Clock, others:
     shutil.rmtree(layout.etcd.data, ignore_errors=True)
     layout.etcd.restored.unlink(missing_ok=True)
     mark_revision(layout, FIRST)  # the others may have continued from an earlier revision
-    permit_birth(layout, members, joins=True)
+    write_initial_cluster(layout, members, joins=True)
     # A learner serves no requests yet, so this server begins with the others.
     remember_members(layout, others)
 

@@ -17,7 +17,7 @@ from kajitori.cluster.datadir.datastore_check import check_revision, reject_lost
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import lock_data_dir
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, write_record
-from kajitori.cluster.etcd.member import member_address, member_name, peer_url, permit_birth
+from kajitori.cluster.etcd.member import member_address, member_name, peer_url, write_initial_cluster
 from kajitori.cluster.etcd.temporary_member import brief_member, running_store
 from kajitori.kit import durability
 from kajitori.kit.clock import SystemClock
@@ -46,7 +46,7 @@ def move_to_etcd(layout: Layout, record: ClusterRecord, skipped: Revision = 0) -
     progress(f"migrating the objects from {layout.store} to etcd")
     try:
         shutil.rmtree(layout.etcd.root, ignore_errors=True)
-        permit_birth(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
+        write_initial_cluster(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
         if skipped:
             layout.etcd.restored.touch()
         count = asyncio.run(_fill(layout, record, skipped))

@@ -45,9 +45,9 @@ class HorizontalPodAutoscalerController(Controller):
     def sources(self) -> Iterable[Source]:
         return (own(HORIZONTAL_POD_AUTOSCALER, changed=lambda new, old: new["spec"] != old["spec"]),)
 
-    def look_again(self) -> None:
+    def requeue_all(self) -> None:
         self._memory.clear()
-        super().look_again()
+        super().requeue_all()
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         autoscaler = self.autoscalers.get(key)

@@ -43,7 +43,7 @@ class GarbageCollector(Loop[Uid]):
     def attach(self) -> None:
         self.kinds.subscribe(self._changed)
 
-    def look_again(self) -> None:
+    def requeue_all(self) -> None:
         for uid in self.graph:
             self.queue.add(uid)
 
@@ -119,7 +119,7 @@ class GarbageCollector(Loop[Uid]):
         return known if known is not None and known.key.namespace in ("", node.key.namespace) else None
 
     def _is_held(self, node: Node) -> bool:
-        """Whether all owners exist, and none of them waits for the object's end."""
+        """Whether all owners exist, and none is in foreground deletion and blocked by this object."""
         for owner in node.owners:
             known = self._known(node, owner)
             if known is None or (owner.blocks and known.waits_for_dependents):

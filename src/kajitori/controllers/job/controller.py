@@ -36,9 +36,9 @@ class JobController(Controller):
             mapped(POD, lambda pod: adopters(self.jobs, pod, _selector_of), only=ORPHANS),
         )
 
-    def look_again(self) -> None:
+    def requeue_all(self) -> None:
         self._failures.clear()
-        super().look_again()
+        super().requeue_all()
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         job = self.jobs.get(key)

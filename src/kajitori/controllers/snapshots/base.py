@@ -46,7 +46,7 @@ class SnapshotLoop(Controller):
         for key in self.affected(kind, obj):
             self.queue.add(key)
 
-    def look_again(self) -> None:
+    def requeue_all(self) -> None:
         for obj in self.catalog.all(self.kind):
             self.queue.add(key_of(obj))
 

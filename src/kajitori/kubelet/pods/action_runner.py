@@ -91,7 +91,7 @@ class PodActions:
             VolumesNode(
                 value(context.allocatable["memory"]),
                 context.node,
-                self._mounted,
+                self._record_mount_duration,
                 lambda volume: create_directory(context.client, volume),
                 lambda path: host_path(context.config, path),
                 context.volume_plugins,
@@ -160,7 +160,7 @@ class PodActions:
         if not isinstance(problem, VolumePending):
             self._record_event("Warning", problem.reason, str(problem))
 
-    def _mounted(self, plugin: str, status: str, took_s: float) -> None:
+    def _record_mount_duration(self, plugin: str, status: str, took_s: float) -> None:
         self._context.metrics.mounts.add(took_s, plugin, "volume_mount", status, "false")
 
     async def _mount_image(self, source: Object, target: Path) -> None:

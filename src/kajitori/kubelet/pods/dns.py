@@ -66,7 +66,7 @@ def pod_dns(
         base = DnsConfig()
     else:
         base = host
-    return _fitted(_merge(base, spec.get("dnsConfig") or {}))
+    return _truncate_to_limits(_merge(base, spec.get("dnsConfig") or {}))
 
 
 def _merge(base: DnsConfig, extra: Object) -> DnsConfig:
@@ -81,7 +81,7 @@ def _merge(base: DnsConfig, extra: Object) -> DnsConfig:
     )
 
 
-def _fitted(wanted: DnsConfig) -> tuple[DnsConfig, tuple[str, ...]]:
+def _truncate_to_limits(wanted: DnsConfig) -> tuple[DnsConfig, tuple[str, ...]]:
     servers = wanted.servers[:SERVERS_MAX]
     short = [search for search in wanted.searches[:SEARCHES_MAX] if len(search) <= DOMAIN_LENGTH_MAX]
     line_lengths = accumulate(len(search) + 1 for search in short)

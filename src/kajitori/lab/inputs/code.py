@@ -69,7 +69,7 @@ class Recipe(Generic[T]):
         self.name = given if isinstance(given, str) else self.kind.__name__
         self._instance, self._args = found if isinstance(found, base) else None, args.document()
         if self._instance and self._args:
-            raise section.error(field, f"{self.name} is an instance already: pass its class, or no arguments")
+            raise section.error(field, f"`args` needs a class, but {self.name} is an instance")
         try:
             self.make()
         except Exception as error:

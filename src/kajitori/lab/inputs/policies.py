@@ -209,7 +209,7 @@ class _Factory:
     def __call__(self, **arguments: Any) -> Plugin:
         if isinstance(self._plugin, Plugin):
             if arguments:
-                raise self._error(f"{self.name} is an instance already: pass its class, or no arguments")
+                raise self._error(f"`args` needs a class, but {self.name} is an instance")
             return self._plugin
         try:
             return self._plugin(**arguments)

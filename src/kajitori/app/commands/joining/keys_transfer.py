@@ -73,7 +73,7 @@ def collect(layout: Layout, record: ClusterRecord) -> ServerKeys:
 
 @dataclass(frozen=True, slots=True)
 class Sealed:
-    """`key`, as text, opens the content."""
+    """The encrypted server keys, with the key that decrypts them."""
 
     key: str
     content: bytes

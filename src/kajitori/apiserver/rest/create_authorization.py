@@ -8,7 +8,7 @@ from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.backend import Backend
 
 
-async def check_right_to_create(backend: Backend, context: RequestContext) -> None:
+async def authorize_create(backend: Backend, context: RequestContext) -> None:
     """Check the right to create, unless the request was authorized as a create. Raises Forbidden."""
     if context.attributes.verb == "create" or backend.authorizer is None:
         return
