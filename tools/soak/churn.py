@@ -32,6 +32,9 @@ class Churn:
         self._offset.touch()
         (directory / "sitecustomize.py").write_text(_SHIFTED_CLOCK.format(str(self._offset)))
         cluster.environment |= {"PYTHONPATH": str(directory), "KUBECACHEDIR": str(directory / "cache")}
+        # A file in its place disables kubectl's HTTP cache, which never revalidates a response from the future.
+        (directory / "cache").mkdir()
+        (directory / "cache/http").touch()
         cluster.up("--nodes", "1", "--simulated-nodes", "3")
         shutil.copy(busybox, directory / "busybox")
         (directory / "image.toml").write_text(_IMAGE)

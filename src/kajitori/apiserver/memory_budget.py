@@ -89,7 +89,7 @@ class MemoryBudget:
 
     @property
     def history_max(self) -> int:
-        """What clients leave, up to a quarter. A sixteenth always stays, or every watcher would have to list again."""
+        """The bytes that clients leave, up to a quarter. A sixteenth stays, or all watchers would list again."""
         return min(max(self.limit - self.used, self.limit // 16), self.limit // 4)
 
     # Connections

@@ -25,7 +25,7 @@ def without_ratcheted(errors: list[FieldError], stored: list[FieldError]) -> lis
 
 
 def _exemption_for(error: FieldError) -> Hashable:
-    """What the stored object must have: a value, any use of a feature, or the same error. None if nothing helps."""
+    """The precedent that the stored object needs: a value, any use of a feature, or the same error; else None."""
     field = error.field
     if error.detail == HOST_BITS_RULE:
         return "StrictIPCIDRValidation", error.value

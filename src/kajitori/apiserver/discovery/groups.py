@@ -42,7 +42,7 @@ class _Known:
     others: Mapping[tuple[str, str], Object]
     services: int
     resources: dict[str, dict[str, list[Resource]]]
-    """By group and version. The versions of other servers may have none."""
+    """The kinds by group and version. The versions of other servers may have none."""
     groups: dict[str, list[str]] | None = None
     """Sorted on first use."""
     responses: BoundedCache[tuple[str, Accepted], tuple[str, bytes]] = field(

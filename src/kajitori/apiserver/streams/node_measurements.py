@@ -31,7 +31,7 @@ class Measurement(NamedTuple):
     at_s: float
     node: Object
     pods: dict[str, Object]
-    """By uid."""
+    """The statistics of each pod, by uid."""
 
 
 class NodeMeasurements:
