@@ -74,7 +74,7 @@ class BlockingTransport:
         self._access = replace(access, proxy_url=access.proxy_url or proxy_from_environment(access.server, os.environ))
         self._prefix = urlsplit(access.server).path.rstrip("/")
         self._sessions: dict[tuple[int, int], _Session] = {}
-        """By process and thread."""
+        """The sessions by process and thread."""
 
     def request(self, method: str, target: str, body: bytes, headers: Headers) -> WireResponse:
         """Raises OSError."""

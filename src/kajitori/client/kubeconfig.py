@@ -231,7 +231,7 @@ def _reject_conflicts(access: ClusterAccess, cluster: Section, user: Section) ->
 
 
 def _cluster_info(access: ClusterAccess, cluster: Section) -> dict[str, Any]:
-    """What a plugin with `provideClusterInfo` gets."""
+    """The description that a plugin with `provideClusterInfo` gets."""
     extensions = {each.text("name"): each.fields.get("extension") for each in cluster.sections("extensions")}
     return _cluster_fields(access) | {"config": extensions.get("client.authentication.k8s.io/exec")}
 

@@ -22,12 +22,13 @@ def retry_delay_s(status: int, retry_after: str) -> int | None:
 
 def decompress(body: bytes) -> bytes:
     """Raises OSError."""
-    plain = io.BytesIO()
+    plain = bytearray()
     try:
         with gzip.open(io.BytesIO(body)) as stream:
-            while plain.write(stream.read(_PIECE_BYTES)):
-                if plain.tell() > DECOMPRESSED_BYTES_MAX:
+            while piece := stream.read(_PIECE_BYTES):
+                plain += piece
+                if len(plain) > DECOMPRESSED_BYTES_MAX:
                     raise OSError(f"the response is larger than {DECOMPRESSED_BYTES_MAX >> 20} MiB")
     except (EOFError, zlib.error, gzip.BadGzipFile) as error:
         raise OSError(f"the response cannot be decompressed: {error}") from error
-    return plain.getvalue()
+    return bytes(plain)

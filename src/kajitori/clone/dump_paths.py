@@ -1,4 +1,4 @@
-"""What the path of a file says about its content, in the layouts of these collectors. Pure.
+"""Infers the content of a file from its path, in the layouts of these collectors. Pure.
 
 | collector | objects | logs |
 |---|---|---|

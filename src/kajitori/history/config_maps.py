@@ -4,7 +4,7 @@ Environment variables and subPath mounts are set when a container starts. Other 
 """
 
 import math
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import accumulate
@@ -15,6 +15,7 @@ from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
+from kajitori.client.paging import list_all
 from kajitori.history.reading import NoJournal, changes
 
 _CHANGES_MAX = 200
@@ -47,7 +48,7 @@ async def config_map_users(client: Client, namespace: str, name: str, pods: Sequ
     notes: list[str] = []
     versions = await _versions(client, namespace, name, current, notes)
     items, refined = [], set[str]()
-    for pod in [each async for each in _pods(client, namespace)] if pods is None else pods:
+    for pod in await list_all(client, core.POD, namespace) if pods is None else pods:
         for container, started in _running(pod):
             for use in _uses(pod, container, name):
                 # A status has whole seconds.
@@ -60,16 +61,6 @@ async def config_map_users(client: Client, namespace: str, name: str, pods: Sequ
                 about = {"pod": name_of(pod), "container": container["name"], "via": use.via, "startedAt": started}
                 items.append({**about, "state": state, "keys": keys})
     return {"items": items, "notes": notes}
-
-
-async def _pods(client: Client, namespace: str) -> AsyncIterator[Object]:
-    token = ""
-    while True:
-        page = await client.list(core.POD, namespace, limit=500, continue_token=token)
-        for pod in page.items:
-            yield pod
-        if not (token := page.continue_token):
-            return
 
 
 async def _versions(client: Client, namespace: str, name: str, current: Object, notes: list[str]) -> list[_Version]:

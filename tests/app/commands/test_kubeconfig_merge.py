@@ -12,9 +12,9 @@ import yaml
 
 from kajitori.app.commands.down import down
 from kajitori.app.commands.kubeconfig_merge import merge_kubeconfig
+from kajitori.client import kubeconfig_editing
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.host import user_kubeconfig
 from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.kit.errors import CommandError
 from tests.support.command_line import stopped_cluster
@@ -135,7 +135,7 @@ def test_an_invalid_file_is_left_alone_and_does_not_stop_a_purge(layout: Layout,
 
 
 def test_kubectl_s_lock_is_respected(layout: Layout, existing: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(user_kubeconfig, "LOCK_RETRY_S", 0)
+    monkeypatch.setattr(kubeconfig_editing, "LOCK_RETRY_S", 0)
     existing.with_name("config.lock").touch()
     with pytest.raises(CommandError, match="is locked"):
         merge_kubeconfig(layout.root, "dev", "")

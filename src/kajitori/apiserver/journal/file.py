@@ -274,7 +274,7 @@ def _use_write_ahead_log(connection: apsw.Connection, log_bytes: int) -> None:
         except (apsw.FullError, apsw.IOError) as error:
             log.warning("the journal keeps its large pages, and writes more, until the next start: %s", error)
     connection.pragma("journal_mode", "WAL")
-    # Only checkpoints sync. What a power loss takes from the log is recovered from the datastore.
+    # Only checkpoints sync. Entries that a power loss takes from the log are recovered from the datastore.
     connection.pragma("synchronous", "NORMAL")
     connection.pragma("wal_autocheckpoint", log_bytes // connection.pragma("page_size"))
     connection.pragma("journal_size_limit", log_bytes)

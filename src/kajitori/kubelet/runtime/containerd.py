@@ -99,7 +99,7 @@ class Containerd:
         replace_file(snapshotter_file(config.socket), traits.snapshotter.encode())
         command = [config.binary, "--config", str(config.config_file), "--log-level", "warn"]
         with config.log_file.open("ab") as log:
-            self._log_offset = log.tell()
+            self._log_offset = log.seek(0, os.SEEK_END)
             try:
                 self._child = subprocess.Popen(
                     command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, cwd="/"
