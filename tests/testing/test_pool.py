@@ -1,7 +1,6 @@
 """Fresh clusters for tests, as their users see them."""
 
 import asyncio
-import gzip
 import json
 import os
 import select
@@ -314,9 +313,8 @@ def test_compact_json_ends_with_one_newline_as_upstreams(cluster_pool, size):
     maps, table = "/api/v1/namespaces/default/configmaps", "application/json;as=Table;g=meta.k8s.io;v=v1"
     with cluster_pool.cluster() as cluster:
 
-        def body(method, path, data=None, **headers):
-            response, text = cluster.client._exchange(method, path, data, headers)
-            return gzip.decompress(text) if response.headers["Content-Encoding"] else text
+        def body(method, path, data=b"", **headers):
+            return cluster.client._transport.request(method, path, data, {"Accept-Encoding": "identity"} | headers).body
 
         texts = [
             body("POST", maps, json.dumps(config_map("a") | {"data": {"a": "a" * size}}).encode()),

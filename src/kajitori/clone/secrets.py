@@ -9,6 +9,8 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from kajitori.api.kinds.core import SECRET
 from kajitori.api.meta import Object
 from kajitori.api.well_known import (
+    ANNOTATION_HELM_NAMESPACE,
+    ANNOTATION_HELM_RELEASE,
     ANNOTATION_SERVICE_ACCOUNT_NAME,
     ANNOTATION_SERVICE_ACCOUNT_UID,
     SECRET_BOOTSTRAP_TOKEN,
@@ -21,7 +23,7 @@ _BY_KEY = {".dockerconfigjson": '{"auths":{}}', ".dockercfg": "{}"}
 """The API server requires JSON under these keys."""
 _HARMLESS = frozenset(
     {
-        *("meta.helm.sh/release-name", "meta.helm.sh/release-namespace", "helm.sh/resource-policy"),
+        *(ANNOTATION_HELM_RELEASE, ANNOTATION_HELM_NAMESPACE, "helm.sh/resource-policy"),
         *("helm.sh/hook", "helm.sh/hook-delete-policy", "helm.sh/hook-weight"),
         *(ANNOTATION_SERVICE_ACCOUNT_NAME, ANNOTATION_SERVICE_ACCOUNT_UID),
     }
