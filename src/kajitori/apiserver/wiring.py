@@ -162,6 +162,7 @@ class SecurityConfig:
     """Whether the kinds of the Gateway API are installed."""
     has_volumes: bool = True
     """Whether this cluster's own nodes serve Ingresses and local-path volumes: then there is a default class."""
+    local_registry: str = ""
     joining: JoiningFacts | None = None
     """Facts for machines that join; None if no other machine reaches this server."""
     simulation: Callable[[Objects], Simulation] | None = None
@@ -469,6 +470,7 @@ def _facts(config: SecurityConfig, trust: Trust, *, has_pod_groups: bool) -> Clu
         has_ingress=config.has_ingress,
         has_dns=config.has_dns,
         has_volumes=config.has_volumes,
+        local_registry=config.local_registry,
         has_pod_groups=has_pod_groups,
         joining=joining,
     )

@@ -65,11 +65,12 @@ class ClusterStatus:
 
 @dataclass(frozen=True, slots=True)
 class ForwardedPort:
-    """A port on 127.0.0.1, and what it leads to."""
+    """A port of the host, and what it leads to."""
 
     name: str
     protocol: str
     host_port: int
+    address: str = "127.0.0.1"
 
 
 @dataclass(frozen=True, slots=True)

@@ -67,9 +67,13 @@ class Section:
     @staticmethod
     def read(path: Path, *, lenient: bool = False, may_be_empty: bool = False) -> "Section":
         """The first document of a file. Raises BadConfiguration."""
+        return Section.parse(path, read_file(path), lenient=lenient, may_be_empty=may_be_empty)
+
+    @staticmethod
+    def parse(path: Path, data: bytes, *, lenient: bool = False, may_be_empty: bool = False) -> "Section":
+        """Like `read`; `path` only appears in messages."""
         from kajitori.api.yaml_documents import YamlError, load_yaml, repeated_keys
 
-        data = read_file(path)
         try:
             document, repeated = load_yaml(data), repeated_keys(data)
         except (YamlError, UnicodeDecodeError) as error:

@@ -27,7 +27,7 @@ from kajitori.api.meta import (
 from kajitori.api.objects.machines import SERVES_INGRESS, STREAM_PORTS, machine_addresses
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
 from kajitori.api.times import timestamp
-from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE, LABEL_SERVICE_NAME
+from kajitori.api.well_known import LABEL_EXCLUDE_BALANCERS, LABEL_ROLE_CONTROL_PLANE, LABEL_SERVICE_NAME
 from kajitori.configuration.support import Support
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
@@ -35,7 +35,6 @@ from kajitori.controllers.service_fields import annotations_in, is_internal
 
 SERVED = LOAD_BALANCER_CONDITION
 """The condition of Services that this controller cares for. Its message lists the addresses that it gave."""
-EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
 MACHINES_OWN = {("TCP", 22): "the machine's SSH", ("TCP", 10250): "the kubelet"}
 """Ports that no Service may take from a machine."""
 _INGRESS = "the Ingress"
@@ -69,7 +68,7 @@ class Machine(NamedTuple):
 def machines(nodes: Iterable[Object], family: str = "IPv4") -> list[Machine]:
     """The machines that take part, by their addresses of one family: the ready ones, or all if none is. Simulated nodes
     count only without others."""
-    candidates = (node for node in nodes if EXCLUDED not in labels_of(node))
+    candidates = (node for node in nodes if LABEL_EXCLUDE_BALANCERS not in labels_of(node))
     found = [(address, node) for node in candidates if (address := _address(node, family))]
     real = [each for each in found if not ip_address(each[0]).is_multicast] or found
     ready = [each for each in real if condition_is(each[1], "Ready")] or real

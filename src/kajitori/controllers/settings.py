@@ -1,6 +1,6 @@
 """Settings of the controllers for their cluster. The defaults are upstream's."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 STABILIZATION_S = 300.0
@@ -51,6 +51,10 @@ class Settings:
     """Whether a released hand-made hostPath volume with the policy Delete loses its directory (below /tmp) here."""
     control_plane_nodes: tuple[str, ...] = ()
     """The nodes on the control plane's own machine."""
+    node_names: tuple[str, ...] = ()
+    """The names that the user chose for the first machine's nodes."""
+    node_options: Callable[[str], tuple[Mapping[str, str], Sequence[Mapping[str, str]]] | None] = lambda name: None
+    """The labels and taints that the user chose for a node; None for the nodes of other machines."""
     machine_ports: Mapping[tuple[str, int], str] = field(default_factory=dict)
     """The ports, by protocol and number, that components of the cluster use on the control plane's own machine."""
     node_grace_s: float = 50.0

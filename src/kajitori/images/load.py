@@ -45,8 +45,11 @@ def nodes_to_load_into(data_dir: Path) -> list[NodeImages]:
     return nodes
 
 
-def load_images(data_dir: Path, archives: Sequence[Path]) -> None:
+def load_images(data_dir: Path, archives: Sequence[Path], only: Sequence[str] = ()) -> None:
     nodes = nodes_to_load_into(data_dir)
+    if unknown := set(only) - {each.node for each in nodes}:
+        raise CommandError(f'unknown node "{min(unknown)}": choose from {", ".join(each.node for each in nodes)}')
+    nodes = [each for each in nodes if each.node in only or not only]
     before = {image.name: image.digest for image in nodes[0].images()}
     with ExitStack() as stack:
         sources = {archive: _open(archive, data_dir, stack) for archive in dict.fromkeys(archives)}

@@ -1,7 +1,7 @@
 """The settings of one node agent. Read once, in `app`; everything below takes values."""
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
@@ -20,6 +20,28 @@ class Verification(StrEnum):
     PULLED = "NeverVerifyPreloadedImages"
     UNLISTED = "NeverVerifyAllowlistedImages"
     ALL = "AlwaysVerify"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeFilesConfig:
+    """The file system of a node that shares its machine (`kubelet.node_files`)."""
+
+    directory: Path
+    """For the node's own files. It is created when the first one is needed."""
+    run_dir: Path
+    """The node's own /run."""
+    private: tuple[str, ...] = ()
+    """Directories that only have links to the host's entries."""
+    mounts: Mapping[Path, Path] = field(default_factory=dict)
+    """For a path on the node, the host's file or directory that is mounted there."""
+    read_only: frozenset[Path] = frozenset()
+    """The keys of `mounts` that pods may not write to."""
+    shows_host: bool = True
+    """Whether the node has the host's files too."""
+    links_own: bool = False
+    """Whether own files in private directories get a link there, for the programs of a CNI plugin."""
+    claimed: Callable[[], None] = field(default=lambda: None, compare=False)
+    """Called when a path has become the node's own."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -130,6 +152,12 @@ class KubeletConfig:
     """The directory that this node's pods see as `/var/run/cdi`."""
     cni_dir: Path | None = None
     """The directory that this node's pods see as `/opt/cni`; None for the host's."""
+    files: NodeFilesConfig | None = None
+    """None if the node's file system is the host's."""
+    node_auth: Path = Path("/var/lib/kubelet/config.json")
+    """Where upstream's kubelet keeps registry credentials for all pods."""
+    registry_auth: Path | None = None
+    """A Docker config.json with credentials for all pods. It comes before the node's usual files."""
 
     @property
     def node_ip(self) -> str:

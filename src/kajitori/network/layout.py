@@ -38,6 +38,8 @@ class ClusterNetwork:
     """The address of a joined machine; empty on the machine that began the cluster."""
     second: "ClusterNetwork | None" = None
     """The ranges and the machine's address of the second family."""
+    node_names: tuple[str, ...] = ()
+    """The names of the first nodes, if they are not `node-1` and so on."""
 
     @property
     def by_family(self) -> tuple["ClusterNetwork", ...]:

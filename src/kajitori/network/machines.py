@@ -33,7 +33,8 @@ def is_on_first(node: Object, network: ClusterNetwork) -> bool:
     address = internal_ip_of(node, family)
     if not address or ip_address(address) not in nodes:
         return False
-    return name_of(node) == f"node-{int(ip_address(address)) - int(nodes.network_address)}"
+    number = int(ip_address(address)) - int(nodes.network_address)
+    return name_of(node) == dict(enumerate(network.node_names, 1)).get(number, f"node-{number}")
 
 
 def is_here(node: Object, own_name: str, network: ClusterNetwork) -> bool:

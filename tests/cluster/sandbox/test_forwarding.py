@@ -8,13 +8,18 @@ from pathlib import Path
 from kajitori.cluster.datadir.sandbox import SandboxLayout
 from kajitori.cluster.sandbox.forwarding import Forwarder
 from kajitori.cluster.sandbox.object_ports import pod_ports, service_ports
+from kajitori.cluster.sandbox.port_choices import PortChoices
 from kajitori.cluster.sandbox.ports import Wanted
 
 FALLBACK = 23_000
 
 
 def forwarder(directory: Path) -> Forwarder:
-    return Forwarder(ThreadPoolExecutor(1), SandboxLayout(directory).ports)
+    return Forwarder(
+        ThreadPoolExecutor(1),
+        SandboxLayout(directory).ports,
+        PortChoices(SandboxLayout(directory).port_choices, directory.parent / "none"),
+    )
 
 
 def test_a_taken_port_is_replaced_and_a_connection_outlives_updates(tmp_path: Path) -> None:
@@ -96,3 +101,16 @@ def test_a_host_port_is_forwarded_while_its_pod_runs() -> None:
         Wanted("HostPort default/dns:5353", "UDP", "10.244.0.5", 53, 5353, 25353)
     ]
     assert wanted(phase="Pending") == wanted(phase="Failed", podIP="10.244.0.5") == []
+
+
+def test_ports_stay_the_same_whichever_forward_comes_first(tmp_path: Path) -> None:
+    async def ports(*names: str) -> dict[str, int]:
+        forwards = forwarder(tmp_path)
+        for name in names:
+            await forwards.replace(name, [Wanted(name, "TCP", "127.0.0.1", 80, 0, FALLBACK + 500)])
+        found = {each.name: each.host_port for each in SandboxLayout(tmp_path).forwards()}
+        for name in names:
+            await forwards.replace(name, [])
+        return found
+
+    assert asyncio.run(ports("service", "pod")) == asyncio.run(ports("pod", "service"))

@@ -5,8 +5,10 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import dns.message
 import pytest
 
+from kajitori.cluster.sandbox.local_names import respond_locally
 from kajitori.cluster.sandbox.relay import Tasks, connected
 from kajitori.cluster.sandbox.resolvers import Resolvers
 
@@ -42,7 +44,7 @@ def test_invalid_and_stopped_resolvers_are_skipped(tmp_path: Path, kind: socket.
         relay = streams if kind == socket.SOCK_STREAM else datagrams
         with Tasks() as tasks, await connected(socket.socket(type=kind), *relay.getsockname()) as client:
             tasks.start(resolvers.run([(streams, datagrams)]))
-            client.send(b"query")
+            client.send(b"\0\5query")
             if kind == socket.SOCK_STREAM:
                 with (await loop.sock_accept(server))[0] as accepted:
                     accepted.send((await loop.sock_recv(accepted, 99)).upper())
@@ -57,4 +59,13 @@ def test_invalid_and_stopped_resolvers_are_skipped(tmp_path: Path, kind: socket.
         bound(socket.SOCK_STREAM) as streams,
         bound(socket.SOCK_DGRAM) as datagrams,
     ):
-        assert asyncio.run(query()) == b"QUERY"
+        assert asyncio.run(query()) == b"\0\5QUERY"
+
+
+@pytest.mark.parametrize(
+    ("name", "address"),
+    [("Host.kajitori.internal", "10.0.2.2"), ("registry.localhost", "127.0.0.1"), ("a.kajitori.internal", None)],
+)
+def test_only_the_sandboxs_own_names_are_resolved_in_it(name: str, address: str | None) -> None:
+    response = respond_locally(dns.message.make_query(name, "A").to_wire())
+    assert (response and dns.message.from_wire(response).sections[1][0][0].address) == address

@@ -1,6 +1,7 @@
 """The labels and annotations that describe a cluster's machines."""
 
 import re
+from collections.abc import Collection
 
 from kajitori.api.meta import Object, ObjectKey, annotations_of
 
@@ -37,3 +38,8 @@ STREAM_PORTS = {"TCP": ObjectKey("kube-system", "tcp-services"), "UDP": ObjectKe
 def machine_addresses(node: Object) -> list[str]:
     """The addresses in MACHINE_IP. An API server has seen the node there, or an administrator has written them."""
     return [address for address in annotations_of(node).get(MACHINE_IP, "").split(",") if address]
+
+
+def is_of_first_machine(name: str, chosen_names: Collection[str] = ()) -> bool:
+    """`chosen_names` are those of `up --node-name`."""
+    return name in chosen_names or OF_FIRST_MACHINE.fullmatch(name) is not None

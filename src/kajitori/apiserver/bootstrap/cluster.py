@@ -55,6 +55,7 @@ class ClusterFacts:
     """Whether our nodes provide local-path volumes."""
     has_pod_groups: bool = False
     """Whether Workloads and PodGroups are served, so that the default roles include them."""
+    local_registry: str = ""
     joining: JoiningFacts | None = None
     """Facts for joining machines; None if no other machine reaches this server."""
 
@@ -145,8 +146,20 @@ def own(facts: ClusterFacts) -> Iterator[tuple[Resource, Object]]:
     """Objects that are updated at every start, because they depend on this server."""
     yield core.SERVICE, _service(facts)
     yield core.CONFIG_MAP, _extension_authentication(facts)
+    if facts.local_registry:
+        yield core.CONFIG_MAP, _local_registry_hosting(facts.local_registry)
     if facts.joining is not None:
         yield from joining(facts.joining)
+
+
+def _local_registry_hosting(host: str) -> Object:
+    """Tools such as Tilt push their images to this registry (KEP-1755)."""
+    return {
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"name": "local-registry-hosting", "namespace": "kube-public"},
+        "data": {"localRegistryHosting.v1": f'host: "{host}"\n'},
+    }
 
 
 def _service(facts: ClusterFacts) -> Object:

@@ -28,6 +28,8 @@ def _summary(layout: Layout, name: str) -> ClusterSummary | None:
     if record is None:
         return None
     forwards = layout.sandbox.forwards() if running else []
-    ports = [ForwardedPort(each.name, each.protocol, each.host_port) for each in forwards]
+    ports = [
+        ForwardedPort(each.name, each.protocol, each.host_port, each.host_address or "127.0.0.1") for each in forwards
+    ]
     state, server = "running" if running else "stopped", f"https://127.0.0.1:{record.port}"
     return ClusterSummary(name, str(layout.root), state, record.nodes, server, ports)

@@ -12,16 +12,15 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.yaml_documents import load_yaml
+from kajitori.api.yaml_documents import dump_yaml, load_yaml
 from kajitori.app.commands.kubeconfig import kubeconfig_text
 from kajitori.client.kubeconfig_editing import LISTS, Document, editing, read_document
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.cluster.datadir.locations import cluster_name
 from kajitori.cluster.datadir.record import require_server
 from kajitori.cluster.host.service_unit import USUAL
 from kajitori.cluster.host.user import invoking_user
 from kajitori.cluster.reports import MergedContext
-from kajitori.cluster.sandbox.registry import registered
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
@@ -40,18 +39,17 @@ class _Merge:
     cluster: str
 
 
-def merge_kubeconfig(data_dir: Path, name: str, server: str) -> MergedContext:
-    """Add the context `name`, or refresh its credentials. Raises CommandError, OSError."""
+def merge_kubeconfig(data_dir: Path, name: str, server: str, *, file: str = "", use: bool = False) -> MergedContext:
+    """Add the context `name`, or refresh its credentials. `file` replaces the user's usual files. With `use`, the
+    context becomes the current one. Raises CommandError, OSError."""
     layout, user = Layout(data_dir), invoking_user()
     require_server(layout)
     own = load_yaml(kubeconfig_text(data_dir, server) if server else layout.kubeconfig.read_text("utf-8"))
-    name, cluster = name or _default_name(data_dir), f"{socket.gethostname()}:{data_dir}"
+    name, cluster = name or _default_name(data_dir), _cluster_id(data_dir)
     merges = _read_merges(layout)
     ours = {cluster, *(merge.cluster for merge in merges)}
     with acting_as(user.uid, user.gid):
-        documents = {path: read_document(path) for path in _user_files(layout, user)}
-        for path, document in documents.items():
-            _reject_foreign(path, document, name, ours)
+        documents = _read_without_foreign(_user_files(layout, user, file), name, ours)
         target = _target(documents, name)
     # The note comes first, so that a purge finds the entries whatever happens next.
     noted = dict.fromkeys((*merges, _Merge(str(target), user.uid, user.gid, cluster)))
@@ -60,20 +58,55 @@ def merge_kubeconfig(data_dir: Path, name: str, server: str) -> MergedContext:
     with acting_as(user.uid, user.gid), editing(target, adds_credentials=True) as document:
         _reject_foreign(target, document, name, ours)
         _add(document, own, name, cluster)
-        if current == name:
-            document["current-context"] = document.get("current-context") or name
-    return MergedContext(name, target, current == name)
+        if use or (current == name and not document.get("current-context")):
+            document["current-context"] = name
+    return MergedContext(name, target, use or current == name)
+
+
+def reject_taken_name(data_dir: Path, name: str, file: str) -> None:
+    """Raises CommandError if `merge_kubeconfig` would reject the name for a new cluster."""
+    user = invoking_user()
+    with acting_as(user.uid, user.gid):
+        _read_without_foreign(_user_files(Layout(data_dir), user, file), name, [_cluster_id(data_dir)])
+
+
+def marked_kubeconfig(data_dir: Path, name: str, server: str) -> str:
+    """A kubeconfig whose entries a later merge may replace. Raises CommandError."""
+    document: Document = {}
+    _add(document, load_yaml(kubeconfig_text(data_dir, server)), name, _cluster_id(data_dir))
+    return dump_yaml(document | {"current-context": name}).decode()
+
+
+def remove_context(data_dir: Path, file: str) -> None:
+    """Remove the cluster's entries from the user's files, even if they were copied. Raises CommandError, OSError."""
+    user, cluster = invoking_user(), _cluster_id(data_dir)
+    with acting_as(user.uid, user.gid):
+        for path in _user_files(Layout(data_dir), user, file):
+            if any(_is_of(each, "contexts", [cluster]) for each in read_document(path).get("contexts") or ()):
+                _remove(path, cluster)
+
+
+def _cluster_id(data_dir: Path) -> str:
+    return f"{socket.gethostname()}:{data_dir}"
+
+
+def _read_without_foreign(paths: list[Path], name: str, ours: Collection[str]) -> dict[Path, Document]:
+    documents = {path: read_document(path) for path in paths}
+    for path, document in documents.items():
+        _reject_foreign(path, document, name, ours)
+    return documents
 
 
 def _default_name(data_dir: Path) -> str:
-    if name := registered(clusters_dir()).get(data_dir):
+    if name := cluster_name(data_dir):
         return name
     return "kajitori" if data_dir.name == USUAL.name else f"kajitori-{re.sub(r'[^A-Za-z0-9._-]+', '-', data_dir.name)}"
 
 
-def _user_files(layout: Layout, user: User) -> list[Path]:
+def _user_files(layout: Layout, user: User, file: str) -> list[Path]:
     """The files that kubectl reads. KUBECONFIG may name the cluster's own file, which is no place to merge into."""
-    named = (Path(text).absolute() for text in os.environ.get("KUBECONFIG", "").split(os.pathsep) if text)
+    texts = [file] if file else os.environ.get("KUBECONFIG", "").split(os.pathsep)
+    named = (Path(text).absolute() for text in texts if text)
     others = [path for path in named if not Path(os.path.realpath(path)).is_relative_to(layout.root)]
     return others or [user.home / ".kube" / "config"]
 

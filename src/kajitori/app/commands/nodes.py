@@ -45,7 +45,6 @@ from kajitori.sim.node import NAME_PREFIX
 
 READY_LIMIT_S, READY_LOOK_S = 120.0, 0.2
 STOP_LIMIT_S = 30.0
-FIRST = "node-1"
 
 
 def add_node(data_dir: Path) -> None:
@@ -94,8 +93,8 @@ def _reject_what_cannot_change(layout: Layout, before: ClusterRecord, after: Clu
         raise CommandError(
             f"this cluster was started without nodes, so its API server is not reachable for new nodes: {restart}"
         )
-    if FIRST not in after.node_names:
-        raise CommandError(f"{FIRST} is this machine and cannot be removed: stop the cluster with `kajitori down`")
+    if (first := before.name_of(1)) not in after.node_names:
+        raise CommandError(f"{first} is this machine and cannot be removed: stop the cluster with `kajitori down`")
     if not is_root():
         raise CommandError("real nodes need root: run this with sudo")
     if not handles(supervisor_of(layout), READ_AGAIN):
@@ -176,7 +175,7 @@ async def _end(layout: Layout, record: ClusterRecord, name: str, pid: int | None
     if pid is not None:
         await within(clock, STOP_LIMIT_S, process_exit(pid))
     await stop_node(layout, record, name, purge=True)
-    await remove_node_traces(layout, name)
+    await remove_node_traces(layout, record, name)
     if this_sandbox():
         await asyncio.to_thread(request, layout.sandbox, replacement(node_group(name)))
     client = HttpClient(read_kubeconfig(layout.kubeconfig), clock)

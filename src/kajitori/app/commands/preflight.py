@@ -5,11 +5,13 @@ from pathlib import Path
 
 from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.app.settings.features import checked_features
+from kajitori.app.settings.node_options import check_node_options
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
 from kajitori.app.wiring.ports import claims, reject_taken_ports
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backups import check_backup_dir
 from kajitori.cluster.datadir.cluster_network import cluster_network, reject_missing_family, reject_wrong_network
+from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, reject_taken_host
 from kajitori.cluster.datadir.network_options import reject_changes, reject_further_nodes
@@ -17,10 +19,12 @@ from kajitori.cluster.datadir.record import ETCD, ClusterRecord, read_record
 from kajitori.cluster.etcd.member import program
 from kajitori.cluster.host.doctor import reject_missing
 from kajitori.cluster.host.processes import end_orphans
+from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system.users import is_root
+from kajitori.upstream.features import Features, using
 
 
 def stored_record(layout: Layout) -> ClusterRecord | None:
@@ -38,6 +42,8 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
     if record.backup_dir != before.backup_dir:  # a disk that is missing later must not stop the cluster
         check_backup_dir(record)
     features = checked_features(stored_record(layout) if data_dir.has_run(layout) else None, record)
+    check_node_options(stored_record(layout) if data_dir.has_run(layout) else None, record)
+    _check_runtime_config(record, features)
     if record.scheduler_config:
         from kajitori.app.settings.scheduler import check_configuration
 
@@ -69,6 +75,23 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
         from kajitori.cluster.nodes.proxy_settings import read_settings as read_proxy_settings
 
         read_proxy_settings(record.proxy)
+
+
+def _check_runtime_config(record: ClusterRecord, features: Features) -> None:
+    if not (entries := Flags(record.apiserver).list("runtime-config")):
+        return
+    from kajitori.api.registry import built_in
+    from kajitori.app.settings.runtime_config import read_runtime_config
+
+    with using(features):
+        try:
+            versions = read_runtime_config(entries)
+        except BadConfiguration as error:
+            raise CommandError(str(error)) from error
+        if off := next((each for each in built_in() if each not in versions.resources), None):
+            raise CommandError(f"--runtime-config: the controllers need {off.api_version}/{off.plural}: leave it on")
+    for message in versions.ignored:
+        warn(message)
 
 
 def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool) -> None:

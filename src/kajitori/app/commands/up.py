@@ -19,7 +19,7 @@ from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir import data_dir, restore_commit
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.cluster.datadir.locations import cluster_name, clusters_dir
 from kajitori.cluster.datadir.locks import hold_start, is_running
 from kajitori.cluster.datadir.lost_state import begin_first_start, has_served, reject_lost_files
 from kajitori.cluster.datadir.network_options import checked_domain
@@ -29,7 +29,6 @@ from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.etcd.member import member_address, member_name, peer_url, write_initial_cluster
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.cluster.host.service_unit import WITHIN_SERVICE, Service
-from kajitori.cluster.sandbox.registry import registered
 from kajitori.configuration.option import renewed
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
@@ -131,14 +130,14 @@ def _require_system(record: ClusterRecord) -> None:
 
 def _reserving_ports(layout: Layout) -> AbstractContextManager[None]:
     """Other new clusters must not choose their ports until this one has stored its own."""
-    is_new = not os.path.lexists(layout.record) and registered(clusters_dir()).get(layout.root)
+    is_new = not os.path.lexists(layout.record) and cluster_name(layout.root)
     return locked_directory(clusters_dir()) if is_new else nullcontext()
 
 
 def _as_one_of_several(layout: Layout, record: ClusterRecord, options: UpOptions) -> ClusterRecord:
     """A named or rootless cluster gets free ports."""
     facts = this_sandbox()
-    if is_running(layout) or not (facts or (registered(clusters_dir()).get(layout.root) and not record.nodes)):
+    if is_running(layout) or not (facts or (cluster_name(layout.root) and not record.nodes)):
         return record
     from kajitori.cluster.sandbox.cluster_ports import with_free_ports
 
@@ -155,6 +154,10 @@ def _check(layout: Layout, record: ClusterRecord) -> None:
     check_settings(layout, record)
     check_start(layout, record)
     check_servers(layout, record)
+    if this_sandbox():
+        from kajitori.cluster.sandbox.cluster_ports import publish_ports
+
+        publish_ports(layout, record)
 
 
 def _prepare(
@@ -228,9 +231,20 @@ def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:
         given["cluster_domain"] = checked_domain(given["cluster_domain"])
     if "kubernetes_version" in given:
         given["kubernetes_version"] = checked_version(given["kubernetes_version"])
+    if "mount" in given:
+        given["mount"] = tuple(map(_absolute, given["mount"]))
+    if "registry_ca" in given:
+        pairs = (text.partition("=") for text in given["registry_ca"])
+        given["registry_ca"] = tuple(f"{host}{equals}{file and _absolute(file)}" for host, equals, file in pairs)
     nodes = given.pop("nodes", None)
     after = replace(before, **given)
     return after if nodes is None else after.with_nodes(nodes)
+
+
+def _absolute(text: str) -> str:
+    """For a value that begins with a path."""
+    path, colon, rest = text.partition(":")
+    return f"{path and Path(path).expanduser().absolute()}{colon}{rest}"
 
 
 def _simulated(nodes: int | Path) -> dict[str, int | str]:

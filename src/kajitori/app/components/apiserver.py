@@ -222,6 +222,7 @@ async def _serve(
         has_ingress=(has_ingress := bool(record.nodes) and "ingress" not in record.disable),
         has_gateways=has_ingress,
         has_dns=bool(record.nodes) or not ("dns" in record.disable or record.is_copy),
+        local_registry=record.local_registry,
         has_volumes=bool(record.nodes or record.runs_simulator) and not record.is_copy,
         signing_s=loops.signing_s,
         signing_cas=signing_cas(loops.cas),

@@ -9,6 +9,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from kajitori.api.objects.machines import is_of_first_machine
 from kajitori.app.components.controllers_configz import GROUP, in_force
 from kajitori.app.components.role_label import label_own_node
 from kajitori.app.components.scheduling import Scheduling
@@ -29,7 +30,8 @@ from kajitori.cluster.credentials.identities import CONTROL_PLANE, SCHEDULER
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.record import read_record, require_record
+from kajitori.cluster.datadir.node_options import of_node, parse_label, taints_of
+from kajitori.cluster.datadir.record import ClusterRecord, read_record, require_record
 from kajitori.cluster.host.readiness import notify_ready
 from kajitori.cluster.nodes.deregistration import forget_departed
 from kajitori.configuration.option import renewed
@@ -53,11 +55,20 @@ def _settings(options: ComponentOptions) -> tuple[ControllersSettings, tuple[str
         found.loops,
         root_ca_pem=root.read_text() if root else access_of(options, CONTROL_PLANE).certificate_authority.decode(),
         volumes_dir=str(layout.volumes),
-        removes_host_paths=not (record and record.is_copy),  # a copy's paths are those of other machines
+        # In these clusters, a path below /tmp may not be this machine's.
+        removes_host_paths=not (record and (record.is_copy or record.mount or not record.host_files)),
+        node_names=record.node_name if record else (),
+        node_options=partial(_node_options, record),
         control_plane_nodes=record.node_names[:1] if record else (),
         machine_ports={(claim.protocol, claim.port): claim.whose for claim in claims(record)} if record else {},
     )
     return replace(found, loops=loops), given
+
+
+def _node_options(record: ClusterRecord | None, node: str) -> tuple[dict[str, str], tuple[dict[str, str], ...]] | None:
+    if record is None or not record.nodes or record.role.has_joined or not is_of_first_machine(node, record.node_name):
+        return None
+    return dict(map(parse_label, of_node(record.node_label, node))), taints_of(record.node_taint, node)
 
 
 def _acts(options: ComponentOptions) -> bool:

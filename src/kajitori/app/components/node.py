@@ -26,6 +26,7 @@ from kajitori.cluster.credentials.identities import DNS, INGRESS, PROXY
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.failure import leaves
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.node_options import taints_of
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, update_format
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.host.readiness import notify_ready
@@ -125,7 +126,8 @@ class _Node:
         self._components = Components(clock, self._report_failure, lambda: self._condition.changed())
         self._condition = NetworkCondition(self._client(self._name), self._name, self._components.failing, clock)
         address = record.node_address(self._name)
-        self._forwarded = ForwardedPorts(layout.sandbox, address, self._events, clock) if this_sandbox() else None
+        forwards = this_sandbox() and "forwarding" not in options.disable
+        self._forwarded = ForwardedPorts(layout.sandbox, address, self._events, clock) if forwards else None
         families = cluster_network(record).families
         self._kernel = KernelChanges(clock, families)
         self._shared = Cache(self._client(PROXY), clock)
@@ -144,6 +146,8 @@ class _Node:
             self._client(self._name),
         )
         config = replace(config, containerd=with_cgroup_driver(config.containerd, config.cgroup_driver))
+        taints = (*config.taints, *taints_of(self._record.node_taint, self._name))
+        config = replace(config, taints=tuple({(each["key"], each["effect"]): each for each in taints}.values()))
         nodes, access = self._shared.informer(NODE), partial(access_of, self._options, self._name)
         elsewhere = PeerImages(self._name, nodes.list, access, config.containerd, self._clock)
         kubelet = Kubelet(
@@ -193,7 +197,7 @@ class _Node:
     async def _take_over_images(self) -> None:
         """Copy images before the first pods start, but only for a limited time, so that the node becomes Ready."""
         if self._number > 1:
-            first, own = self._layout.node("node-1"), self._layout.node(self._name)
+            first, own = self._layout.node(self._record.name_of(1)), self._layout.node(self._name)
             copying = take_over_images(first.containerd_socket, own.containerd_socket, own.containerd, self._clock)
             self._copying = asyncio.ensure_future(copying)
             await asyncio.wait({self._copying}, timeout=IMAGES_LIMIT_S)

@@ -170,6 +170,7 @@ _STORAGE = (
         "flag",
         default="false",
     ),
+    Option("runtime-config", "API versions to turn on or off.", "list", metavar="GROUP/VERSION=BOOL,..."),
     Option("event-ttl", "How long to keep events.", metavar="DURATION", default="1h"),
 )
 

@@ -1,4 +1,4 @@
-"""Reads `--runtime-config`, which turns API versions on and off in servers for tests."""
+"""Reads `--runtime-config`, which turns API versions on and off."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

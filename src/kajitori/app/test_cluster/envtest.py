@@ -19,7 +19,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from kajitori.app.flags.apiserver import APISERVER
-from kajitori.app.test_cluster.server_flags import OF_WHOLE_CLUSTERS, RUNTIME_CONFIG, checked, flags_of
+from kajitori.app.test_cluster.server_flags import OF_WHOLE_CLUSTERS, checked, flags_of
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
@@ -140,7 +140,7 @@ def apiserver_main() -> None:
 
 def main(program: str, *arguments: str) -> None:
     if "--help" in arguments:  # envtest looks there for flags that come and go with versions
-        names = [*_OWN, RUNTIME_CONFIG, *OF_WHOLE_CLUSTERS, *(option.name for option in APISERVER.options)]
+        names = [*_OWN, *OF_WHOLE_CLUSTERS, *(option.name for option in APISERVER.options)]
         sys.stdout.writelines(f"  --{name}\n" for name in names)
         return
     try:

@@ -7,8 +7,6 @@ from kajitori.app.flags.features import GATES, VERSION
 from kajitori.app.settings.features import features_of
 from kajitori.kit.errors import CommandError
 
-RUNTIME_CONFIG = "runtime-config"
-"""Only servers for tests take this flag: the controllers of other clusters depend on the default API versions."""
 OF_WHOLE_CLUSTERS = (GATES, VERSION)
 """Options of `up` that a server for tests takes as its own flags."""
 NOT_IN_TEST_CLUSTERS = {
@@ -42,12 +40,11 @@ def flags_of(arguments: Sequence[str]) -> dict[str, list[str]]:
 def checked(flags: Mapping[str, Sequence[str]]) -> tuple[tuple[str, ...], list[str]]:
     """The implemented flags as `kajitori apiserver` passes them on, and the names of all others. Raises CommandError
     for an invalid value."""
-    known = {option.name for option in APISERVER.options} - {RUNTIME_CONFIG}
+    known = {option.name for option in APISERVER.options}
     given = [f"--{name}={value}" for name in flags if name in known for value in flags[name]]
-    further = (RUNTIME_CONFIG, *OF_WHOLE_CLUSTERS)
-    passed_on = [f"--{name}={value}" for name in further for value in flags.get(name, ())]
+    passed_on = [f"--{name}={value}" for name in OF_WHOLE_CLUSTERS for value in flags.get(name, ())]
     features_of(passed_on)
-    return (*APISERVER.parse(given), *passed_on), sorted(flags.keys() - known - set(further))
+    return (*APISERVER.parse(given), *passed_on), sorted(flags.keys() - known - set(OF_WHOLE_CLUSTERS))
 
 
 def for_test_cluster(arguments: Sequence[str]) -> tuple[str, ...]:

@@ -7,6 +7,7 @@ import click
 from kajitori.cli.help import Command
 from kajitori.cli.options.shared import output_option
 from kajitori.cli.output import print_json, print_table
+from kajitori.kit.addresses import with_port
 from kajitori.kit.console import progress
 
 
@@ -26,7 +27,7 @@ def list(output: str) -> None:
     rows = ((each.name or "-", each.status, str(each.nodes), each.server or "-", each.data_dir) for each in found)
     print_table([("NAME", "STATUS", "NODES", "API-SERVER", "DATA-DIR"), *rows])
     ports = [
-        (each.name or each.data_dir, f"127.0.0.1:{port.host_port}/{port.protocol}", port.name)
+        (each.name or each.data_dir, f"{with_port(port.address, port.host_port)}/{port.protocol}", port.name)
         for each in found
         for port in each.ports
     ]

@@ -62,7 +62,8 @@ def build(data_dir: Path, source: Path, load: bool, output: Path | None, **more:
 @click.argument(
     "archives", nargs=-1, required=True, type=click.Path(path_type=Path, allow_dash=True), metavar="NAME|FILE..."
 )
-def load(data_dir: Path, archives: tuple[Path, ...]) -> None:
+@click.option("--node", "nodes", multiple=True, metavar="NAME", help="Load only into this node. Repeatable.")
+def load(data_dir: Path, archives: tuple[Path, ...], nodes: tuple[str, ...]) -> None:
     """Load images of Docker or Podman, or archives, into this machine's nodes.
 
     A FILE is an OCI or Docker archive, or `-` for standard input. It may be compressed with gzip, bzip2, xz or zstd.
@@ -70,7 +71,7 @@ def load(data_dir: Path, archives: tuple[Path, ...]) -> None:
     require_linux("image load")
     from kajitori.images.load import load_images
 
-    load_images(data_dir, archives)
+    load_images(data_dir, archives, nodes)
 
 
 @image.command("list")

@@ -40,7 +40,7 @@ def _load_config(context: click.Context, _parameter: click.Parameter, file: Path
 @click.command(
     cls=Command,
     examples=(
-        "kajitori up --name dev --detach --wait --nodes 3",
+        "kajitori up --name dev --detach --wait --nodes 3 --mount ./site:/srv/site --publish 8080:80",
         "kajitori up --nodes 0 --simulated-nodes 100",
     ),
 )

@@ -25,7 +25,7 @@ _run = component_command("node", "Run only a node's kubelet and networking, as t
 )
 @click.pass_context
 def node(context: click.Context, /, **options: Any) -> None:
-    """List, add and remove nodes."""
+    """List, add, remove and enter nodes."""
     if context.invoked_subcommand is None:
         if not options["node"]:
             raise click.exceptions.NoArgsIsHelpError(context)
@@ -80,6 +80,19 @@ def remove(data_dir: Path, name: str, force: bool) -> None:
     from kajitori.app.commands.nodes import remove_node
 
     remove_node(data_dir, name, force=force)
+
+
+@node.command("exec", examples=("kajitori node exec --name dev node-2 -- ls /mnt/data",))
+@data_dir_option
+@click.argument("node")
+@click.argument("command", nargs=-1)
+def execute(data_dir: Path, node: str, command: tuple[str, ...]) -> None:
+    """Run a command, by default a shell, in a node's network and files."""
+    require_linux("node exec")
+    enter_sandbox(data_dir)
+    from kajitori.app.commands.node_exec import exec_on_node
+
+    exec_on_node(data_dir, node, command or ("sh",))
 
 
 node.add_command(_run, "run")

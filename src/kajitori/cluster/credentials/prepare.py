@@ -5,6 +5,7 @@ import socket
 from pathlib import Path
 
 from kajitori.api.values.cluster_domain import api_server_name
+from kajitori.api.yaml_documents import dump_yaml, load_yaml
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.authn.rotation import CAS, settle
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
@@ -13,12 +14,14 @@ from kajitori.cluster.datadir.addresses import outside_addresses
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locations import cluster_name
 from kajitori.cluster.datadir.lost_state import reject_lost_keys
 from kajitori.cluster.datadir.record import MASTERS, SWITCH_PORT, ClusterRecord
 from kajitori.cluster.datadir.sandbox import HOST_ADDRESS, this_sandbox
 from kajitori.cluster.etcd.certificates import ensure_certificates
 from kajitori.kit.addresses import with_port
 from kajitori.kit.errors import CommandError
+from kajitori.kit.files import draft_of, replace_file
 
 SERVICE_NAMES = ("kubernetes", "kubernetes.default", "kubernetes.default.svc")
 LOOPBACK = ("127.0.0.1", "::1")
@@ -112,7 +115,10 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki
             tls_server_name=certified if server == shared else "",
         )
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        write_kubeconfig(path, access, user=name)
+        if path == layout.kubeconfig and (cluster := cluster_name(layout.root)):
+            _write_named_kubeconfig(path, access, cluster)
+        else:
+            write_kubeconfig(path, access, user=name)
 
     own = f"https://127.0.0.1:{SWITCH_PORT}" if record.has_switch and not this_sandbox() else local
     identity("admin", "kubernetes-admin", (record.administrators,), own, layout.kubeconfig)
@@ -124,6 +130,15 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki
     for node in record.node_names:
         identity(node, f"system:node:{node}", ("system:nodes",), shared, layout.identity(node))
         _kubelet_serving(layout, ca, node, record.node_addresses(node), now_s)
+
+
+def _write_named_kubeconfig(path: Path, access: ClusterAccess, name: str) -> None:
+    """All entries have the cluster's name, as after a merge. A second context has the name of earlier releases."""
+    with draft_of(path) as draft:
+        write_kubeconfig(draft, access, cluster=name, user=name)
+        document = load_yaml(draft.read_bytes())
+    contexts = [{"name": each, "context": {**document["contexts"][0]["context"]}} for each in (name, "admin@kajitori")]
+    replace_file(path, dump_yaml(document | {"contexts": contexts, "current-context": name}))
 
 
 def kubelet_serving(layout: Layout, node: str) -> Path:

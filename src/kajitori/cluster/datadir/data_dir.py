@@ -12,7 +12,7 @@ from kajitori.kit.mounts import remove_tree
 from kajitori.kit.system import users
 
 _OF_THE_FILE_SYSTEM = frozenset({"lost+found"})
-_OF_VOLUMES = ("pvc-", "snapshot-", ".pvc-", ".snapshot-", ".restore", ".before-restore.")
+_OF_VOLUMES = ("pvc-", "node-files-", "snapshot-", ".pvc-", ".snapshot-", ".restore", ".before-restore.")
 # Characters that overlayfs cannot take in a path, because its options are one string in which they are separators.
 _UNMOUNTABLE = ',:\\"\n'
 
@@ -53,6 +53,8 @@ def reject_foreign(layout: Layout) -> None:
     found = [path for path in entries(layout) if path not in (layout.sandbox.root, layout.start_lock)]
     if layout.volumes.is_dir() and all(path.name.startswith(_OF_VOLUMES) for path in volume_directories(layout)):
         found.remove(layout.volumes)
+    if list(layout.settings.glob("*")) == [layout.kind]:
+        found.remove(layout.settings)
     if layout.lock in found:  # a restore was killed
         drafts = (layout.lock, layout.restore_draft, *layout.root.glob(f".{layout.record.name}.*"))
         found = [path for path in found if path not in drafts]

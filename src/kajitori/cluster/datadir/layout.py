@@ -148,6 +148,11 @@ class Layout:
         return self.root / "settings"
 
     @property
+    def kind(self) -> Path:
+        """The files that `kajitori kind` writes before the first start. Only its clusters have this directory."""
+        return self.settings / "kind"
+
+    @property
     def store(self) -> Path:
         return self.root / "store.db"
 
@@ -247,6 +252,10 @@ class Layout:
 
     def node(self, name: str) -> NodeLayout:
         return NodeLayout(self.root / "nodes" / name, self.runtime / name)
+
+    def node_files(self, name: str) -> Path:
+        """The node's own files. They are saved, restored and kept like the data of volumes."""
+        return self.volumes / f"node-files-{name}"
 
     def node_folders(self) -> list[str]:
         """Names of all nodes that have files here, including those of earlier starts with more nodes."""

@@ -2,12 +2,13 @@
 
 import os
 import re
+from contextlib import suppress
 from pathlib import Path
 
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system.users import is_root
 
-_NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
+_NAME = re.compile(r"[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?")
 
 
 def usual_data_dir() -> Path:
@@ -30,7 +31,7 @@ def is_cluster_name(name: str) -> bool:
 def named_data_dir(name: str) -> Path:
     """Raises CommandError for an invalid name."""
     if not is_cluster_name(name):
-        raise CommandError(f"{name!r} is not a cluster name: use up to 63 lowercase letters, digits and inner hyphens")
+        raise CommandError(f"{name!r} is not a cluster name: use up to 63 lowercase letters, digits, inner - and .")
     return (clusters_dir() / name).resolve()
 
 
@@ -46,3 +47,12 @@ def default_data_dir() -> Path:
         return Path(configured)
     name = os.environ.get("KAJITORI_NAME")
     return named_data_dir(name) if name else usual_data_dir()
+
+
+def cluster_name(data_dir: Path) -> str:
+    """Empty for a cluster without a name."""
+    with suppress(OSError, RuntimeError):  # the user may have no home directory
+        for entry in clusters_dir().iterdir():
+            if not entry.name.startswith(".") and entry.resolve() == data_dir:
+                return entry.name
+    return ""

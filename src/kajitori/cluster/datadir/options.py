@@ -4,6 +4,7 @@ One field of `ClusterOptions` declares an option with its type, default, scope a
 `up --config`, the stored cluster configuration and the reference in the manual all follow from it.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field, fields, replace
 from enum import Flag, auto
 from typing import Any, TypeVar
@@ -13,11 +14,11 @@ from kajitori.upstream.release import RELEASE, RELEASES
 
 T = TypeVar("T")
 
-DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy", "cni")
+DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy", "cni", "forwarding")
 STORES = ("sqlite", "etcd", "memory")
 LOG_LEVELS = ("debug", "info", "warning", "error")
 NODE_NETWORK = "10.89.0.0/24"
-CLUSTER, NETWORK = "Cluster options", "Network options"
+CLUSTER, NETWORK, NODES = "Cluster options", "Network options", "Node options"
 _PORTS = (1, 65535)
 
 
@@ -43,6 +44,11 @@ def _flags(scope: Scope) -> tuple[str, ...]:
     return field(default=(), metadata={"scope": scope})
 
 
+def _of_nodes(help_text: str, metavar: str) -> tuple[str, ...]:
+    return _option((), _FIRST_MACHINE, help_text, "repeated", NODES, metavar=metavar, is_advanced=True)
+
+
+_FIRST_MACHINE = Scope.SERVER | Scope.MACHINE
 _ALL_SERVERS = Scope.SERVER | Scope.SHARED
 
 
@@ -201,9 +207,43 @@ class ClusterOptions:
         is_advanced=True,
     )
 
+    mount: tuple[str, ...] = _of_nodes("Mount a host path into nodes. Repeatable; add :ro or @NODE.", "HOST:NODE")
+    publish: tuple[str, ...] = _of_nodes("Forward a host port to a node. Repeatable; add /udp or @NODE.", "HOST:NODE")
+    host_port: tuple[str, ...] = _of_nodes("TCP port that pods may reach at host.kajitori.internal. Repeatable.", "N")
+    host_files: bool = _option(
+        True,
+        _FIRST_MACHINE,
+        "Whether hostPath volumes reach the host's files without --mount.",
+        "flag",
+        NODES,
+        is_advanced=True,
+    )
+    node_name: tuple[str, ...] = _of_nodes("Name of the first node; repeat it for the next ones.", "NAME")
+    node_label: tuple[str, ...] = _of_nodes("Label of the nodes. Repeatable; add @NODE for one.", "KEY=VALUE")
+    node_taint: tuple[str, ...] = _of_nodes("Taint of the nodes. Repeatable; add @NODE for one.", "KEY=VALUE:EFFECT")
+    registry_mirror: tuple[str, ...] = _of_nodes("Mirror of a registry, or of * for all. Repeatable.", "REGISTRY=URL")
+    insecure_registry: tuple[str, ...] = _of_nodes("Registry with plain HTTP or unverified TLS. Repeatable.", "HOST")
+    registry_ca: tuple[str, ...] = _of_nodes("CA of a registry or mirror. Repeatable.", "HOST=FILE")
+    registry_auth: str = _option(
+        "", _FIRST_MACHINE, "Docker config.json with pull credentials for all pods.", "file", NODES, is_advanced=True
+    )
+    local_registry: str = _option(
+        "",
+        _FIRST_MACHINE,
+        "Insecure registry to announce in local-registry-hosting.",
+        section=NODES,
+        metavar="HOST:PORT",
+        is_advanced=True,
+    )
+
     apiserver: tuple[str, ...] = _flags(_ALL_SERVERS)
     controllers: tuple[str, ...] = _flags(_ALL_SERVERS)
     proxy: tuple[str, ...] = _flags(Scope.SHARED)
+
+    def changed(self, names: Iterable[str]) -> list[str]:
+        """Those of the fields that differ from their defaults."""
+        defaults = ClusterOptions()
+        return [name for name in names if getattr(self, name) != getattr(defaults, name)]
 
 
 def in_scope(scope: Scope) -> tuple[str, ...]:
@@ -222,3 +262,6 @@ def sections() -> dict[str, list[Option]]:
 
 FLAG_FIELDS = tuple(each.name for each in fields(ClusterOptions) if "option" not in each.metadata)
 """The fields that hold flags of upstream's components."""
+NODE_FIELDS = tuple(each.name for each in fields(ClusterOptions) if each.metadata.get("section") == NODES)
+SANDBOX_FIELDS = ("mount", "publish", "host_port", "host_files", "node_name")
+"""Only a cluster in a sandbox has these."""

@@ -13,8 +13,8 @@ from typing import Any
 from kajitori.cluster.datadir.address_ranges import Ranges, ranges_of
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.options import NODE_NETWORK, ClusterOptions
-from kajitori.cluster.datadir.volume_format import MANAGED_VOLUMES, PLAIN_VOLUMES, volume_format
+from kajitori.cluster.datadir.options import NODE_FIELDS, NODE_NETWORK, ClusterOptions
+from kajitori.cluster.datadir.volume_format import MANAGED_VOLUMES, OWN_NODES, PLAIN_VOLUMES, volume_format
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system.locks import locked_directory
@@ -25,7 +25,7 @@ COPY = 4
 """The cluster is a copy of another. Earlier versions would give it real nodes, which would run its pods."""
 OTHER_FEATURES = 5
 """The cluster has another Kubernetes version, or a feature gate that earlier versions would ignore."""
-FORMAT = OTHER_FEATURES
+FORMAT = OWN_NODES
 """The highest format that this version reads. A change that the previous version would misread adds one."""
 
 FIRST_RELEASE = "1.36"
@@ -88,6 +88,8 @@ class ClusterRecord(ClusterOptions):
     """The groups of the simulated nodes as JSON; empty if all have the default shape."""
     is_copy: bool = False
     """Whether `up --from` created the cluster."""
+    exports_former_context: bool = False
+    """Whether `kubeconfig` also prints `admin@kajitori`, because an earlier release created the cluster."""
     administrators: str = MASTERS
     """The group in the administrator's certificate."""
     joined_as: str = ""
@@ -133,7 +135,7 @@ class ClusterRecord(ClusterOptions):
 
     @property
     def node_names(self) -> tuple[str, ...]:
-        return tuple(map(self._node_name, self.node_numbers))
+        return tuple(map(self.name_of, self.node_numbers))
 
     def with_nodes(self, nodes: int) -> "ClusterRecord":
         """Change the number of nodes: new ones get the lowest free numbers; those with the highest leave first."""
@@ -142,7 +144,7 @@ class ClusterRecord(ClusterOptions):
         return self._numbered((*numbers[:nodes], *islice(free, max(0, nodes - len(numbers)))))
 
     def without_node(self, name: str) -> "ClusterRecord":
-        return self._numbered(number for number in self.node_numbers if self._node_name(number) != name)
+        return self._numbered(number for number in self.node_numbers if self.name_of(number) != name)
 
     def _numbered(self, numbers: Iterable[int]) -> "ClusterRecord":
         kept = set(numbers)
@@ -152,7 +154,7 @@ class ClusterRecord(ClusterOptions):
     @property
     def api_address(self) -> str:
         """The address at which pods and nodes reach the API server."""
-        return self.node_address(self._node_name(1)) if self.nodes else "127.0.0.1"
+        return self.node_address(self.name_of(1)) if self.nodes else "127.0.0.1"
 
     @property
     def listen_address(self) -> str:
@@ -174,7 +176,7 @@ class ClusterRecord(ClusterOptions):
         """One address a family, primary first. A joined machine may have none of the second."""
         if self.role.has_joined:
             return (self.machine_ip, self.second_machine_ip) if self.second_machine_ip else (self.machine_ip,)
-        number = node_number(name)
+        number = self.number_of(name)
         return tuple(str(ip_network(each.nodes).network_address + number) for each in self.ranges)
 
     @property
@@ -188,9 +190,13 @@ class ClusterRecord(ClusterOptions):
 
     def number_of(self, name: str) -> int:
         """The number of a node of this machine: 1 for the machine itself."""
+        if name in self.node_name:
+            return self.node_name.index(name) + 1
         return 1 if name == self.joined_as else node_number(name)
 
-    def _node_name(self, number: int) -> str:
+    def name_of(self, number: int) -> str:
+        if number <= len(self.node_name):
+            return self.node_name[number - 1]
         return self.joined_as if self.joined_as and number == 1 else f"node-{number}"
 
 
@@ -219,6 +225,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
     fields = dataclasses.fields(ClusterRecord)
     values = {field.name: document[field.name] for field in fields if field.name in document}
     values.setdefault("kubernetes_version", FIRST_RELEASE)
+    values.setdefault("exports_former_context", True)
     values.setdefault("backup_interval", 0)  # a cluster of an earlier release
     for field in fields:
         if isinstance(field.default, tuple):
@@ -239,6 +246,8 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
 
 
 def _format(record: ClusterRecord, of_volumes: int) -> int:
+    if of_volumes == OWN_NODES or record.changed(NODE_FIELDS) or "forwarding" in record.disable:
+        return OWN_NODES
     gates = {entry.partition("=")[0] for entry in Flags(record.controllers).list("feature-gates")}
     if record.kubernetes_version != FIRST_RELEASE or not gates <= set(_FIRST_GATES):
         return OTHER_FEATURES

@@ -8,7 +8,8 @@ from pathlib import Path
 from kajitori.kit.process_identity import read_running
 
 HOST_ADDRESS = "10.0.2.2"
-"""Inside a sandbox, the address of the ports that the user's clusters forward."""
+"""Inside a sandbox, the address of the ports that the user's clusters forward, and of those in `--host-port`."""
+HOST_NAME = "host.kajitori.internal"
 PRIVATE_DIRECTORIES = ("/etc", "/var/lib", "/var/log", "/run")
 """A sandbox has its own, in memory, with links to entries of the host's."""
 FACTS = Path("/run/kajitori-sandbox.json")
@@ -44,6 +45,8 @@ class Forward:
     host_port: int
     address: str
     port: int
+    host_address: str = ""
+    """Another address of the host than its loopback."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +75,11 @@ class SandboxLayout:
     @property
     def ports(self) -> Path:
         return self.root / "ports.json"
+
+    @property
+    def port_choices(self) -> Path:
+        """Unlike `ports`, it outlasts the sandbox."""
+        return self.root / "port-choices.json"
 
     @property
     def cni(self) -> Path:

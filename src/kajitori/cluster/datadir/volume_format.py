@@ -12,10 +12,14 @@ PLAIN_VOLUMES = 1
 MANAGED_VOLUMES = 2
 """A volume is a disk image, or is still being copied. Some versions that read only format 1 would start its pods on the
 image's directory, or on an empty one."""
+OWN_NODES = 6
+"""Nodes have their own files or options. Earlier versions would start pods on empty directories, or on the host's."""
 
 
 def volume_format(volumes: Path) -> int:
     """Raises OSError."""
+    if any(volumes.glob("node-*/paths.json")):
+        return OWN_NODES
     found = volumes.iterdir() if volumes.is_dir() else ()
     return MANAGED_VOLUMES if any(map(_is_managed, found)) else PLAIN_VOLUMES
 

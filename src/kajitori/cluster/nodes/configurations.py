@@ -1,12 +1,16 @@
 """Configurations of a node's components, from the layout: the processes that run and remove them need equal values."""
 
+from dataclasses import replace
+from functools import partial
 from ipaddress import ip_network
+from pathlib import Path
 
 from kajitori.cluster.credentials.prepare import kubelet_serving
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.record import ClusterRecord
-from kajitori.cluster.datadir.sandbox import this_sandbox
+from kajitori.cluster.datadir.node_options import of_node, parse_mount
+from kajitori.cluster.datadir.record import ClusterRecord, update_format
+from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
 from kajitori.cluster.host.component_ports import (
     CONTROLLERS_PORT,
     KUBELET_PORT,
@@ -17,11 +21,14 @@ from kajitori.cluster.host.component_ports import (
 from kajitori.cluster.host.doctor import CNI_FOLDERS, cni_folder
 from kajitori.cluster.nodes.daemons import containerd_config, ingress_directory
 from kajitori.cluster.nodes.proxy_settings import read_settings
+from kajitori.cluster.nodes.registries import hosts_files
+from kajitori.cluster.sandbox.mounts import reach_host
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.plugins.paths import STANDARD_ROOT
+from kajitori.kubelet.config import KubeletConfig, NodeFilesConfig
+from kajitori.kubelet.plugins.paths import STANDARD_ROOT, host_path
 from kajitori.kubelet.pods.log_links import SYSTEM_LOGS
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR
+from kajitori.kubelet.node_files import normalize
 from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
 from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT
@@ -35,11 +42,12 @@ from kajitori.network.podnet.cni import PodNetworkConfig
 
 def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletConfig:
     stem, is_first = kubelet_serving(layout, node), record.number_of(node) == 1
-    return KubeletConfig(
+    containerd = containerd_config(layout, node, has_pod_network=record.has_pod_network)
+    config = KubeletConfig(
         node_name=node,
         node_ips=record.node_addresses(node),
         root_dir=layout.node(node).root / "kubelet",
-        containerd=containerd_config(layout, node, has_pod_network=record.has_pod_network),
+        containerd=replace(containerd, registries=hosts_files(record)),
         serving_certificate=stem.with_name(f"{stem.name}.crt"),
         serving_key=stem.with_name(f"{stem.name}.key"),
         client_ca=layout.pki / "ca.crt",
@@ -50,6 +58,39 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         root_links=STANDARD_ROOT if is_first else None,
         cdi_dir=CDI_DIR if is_first else layout.node(node).runtime / "cdi",
         cni_dir=layout.sandbox.cni if this_sandbox() else None,
+        files=_files_config(layout, record, node) if this_sandbox() else None,
+        registry_auth=Path(record.registry_auth) if record.registry_auth else None,
+    )
+    return _with_node_settings(config) if record.mount or not record.host_files else config
+
+
+def _files_config(layout: Layout, record: ClusterRecord, node: str) -> NodeFilesConfig:
+    mounts = {normalize(each.target): each for each in map(parse_mount, of_node(record.mount, node))}
+    return NodeFilesConfig(
+        directory=layout.node_files(node),
+        run_dir=layout.node(node).runtime / "run",
+        private=PRIVATE_DIRECTORIES,
+        mounts={target: reach_host(each.source) for target, each in mounts.items()},
+        read_only=frozenset(target for target, each in mounts.items() if each.is_read_only),
+        shows_host=record.host_files,
+        links_own=not record.has_pod_network,
+        claimed=partial(update_format, layout),
+    )
+
+
+def _with_node_settings(config: KubeletConfig) -> KubeletConfig:
+    """The kubelet and containerd read their settings from the node's files."""
+    locate, containerd = partial(host_path, config), config.containerd
+    return replace(
+        config,
+        node_auth=locate(config.node_auth),
+        credential_providers=locate(config.credential_providers),
+        credential_programs=locate(config.credential_programs),
+        containerd=replace(
+            containerd,
+            host_config=locate(containerd.host_config),
+            host_certificates=locate(containerd.host_certificates),
+        ),
     )
 
 

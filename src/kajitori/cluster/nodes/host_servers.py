@@ -18,7 +18,7 @@ def host_loopback(
 ) -> HostLoopback:
     """The node agent has left the host's network namespace, but its parent, the supervisor, has not."""
     netns = Path(f"/proc/{os.getppid()}/ns/net")
-    return HostLoopback(netns, clock, _resolvers, partial(mirror_endpoints, containerd.host_config), new_socket)
+    return HostLoopback(netns, clock, _resolvers, partial(mirror_endpoints, containerd.config_file), new_socket)
 
 
 def _resolvers() -> list[str]:

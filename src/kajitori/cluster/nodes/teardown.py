@@ -9,7 +9,8 @@ from kajitori.api.objects.machines import OF_FIRST_MACHINE
 from kajitori.cluster.credentials.prepare import kubelet_serving
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.record import ClusterRecord, node_number
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.nodes.configurations import envoy, kubelet_config, pod_network_config
 from kajitori.cluster.nodes.host_nodes import HostNode
 from kajitori.kit.clock import Clock, SystemClock
@@ -42,6 +43,8 @@ def node_is_running(node: HostNode) -> bool:
 
 def record_of_nodes(names: Collection[str]) -> ClusterRecord:
     """A record that fits the names of nodes. It suffices for stopping them."""
+    if this_sandbox():
+        return ClusterRecord(nodes=0, node_name=tuple(name for name in names if not OF_FIRST_MACHINE.fullmatch(name)))
     joined = next((name for name in names if not OF_FIRST_MACHINE.fullmatch(name)), "")
     return ClusterRecord(nodes=1 if joined else 0, joined_as=joined, control_plane=not joined)
 
@@ -99,9 +102,9 @@ async def _purge(layout: Layout, kubelet: KubeletConfig, clock: Clock) -> None:
             await runtime.close()
 
 
-async def remove_node_traces(layout: Layout, node: str) -> None:
+async def remove_node_traces(layout: Layout, record: ClusterRecord, node: str) -> None:
     """Delete the remains of a stopped node: its directory, its keys and its network links."""
-    await remove_node_network(node_number(node))
+    await remove_node_network(record.number_of(node))
     stem = kubelet_serving(layout, node)
     for path in (layout.identity(node), stem.with_name(f"{stem.name}.crt"), stem.with_name(f"{stem.name}.key")):
         path.unlink(missing_ok=True)

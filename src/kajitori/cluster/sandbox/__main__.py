@@ -61,7 +61,7 @@ def _be_first_process(layout: Layout, clusters: Path, own: cgroups.Cgroups) -> N
     dns = resolvers.Resolvers(host)
     dns.update()
     FACTS.write_text(json.dumps(asdict(Facts(str(layout.root), own.missing))))
-    server = Server(layout.sandbox, host, netns, slirp.result())
+    server = Server(layout.sandbox, clusters, host, netns, slirp.result())
     from_pods, queries = peers.listen(), resolvers.listen()
     listener = socket.socket(socket.AF_UNIX)
     with short_path(layout.sandbox.socket) as path:
@@ -72,7 +72,7 @@ def _be_first_process(layout: Layout, clusters: Path, own: cgroups.Cgroups) -> N
 
     async def serve() -> None:
         with Tasks() as relays:
-            relays.start(peers.serve_peers(from_pods, host, clusters))
+            relays.start(peers.serve_peers(from_pods, host, layout, clusters))
             relays.start(dns.run(queries))
             await server.run(listener)
 

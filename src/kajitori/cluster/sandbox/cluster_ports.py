@@ -1,12 +1,15 @@
 """Gives a named or rootless cluster free ports for its API server and Ingress, which it keeps while they stay free."""
 
+import errno
+import os
 from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.node_options import parse_port, split_node
 from kajitori.cluster.datadir.record import ClusterRecord, read_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.sandbox.control import request
@@ -18,6 +21,7 @@ from kajitori.kit.errors import CommandError
 _PORTS = {"port": ("API server", 16443), "http_port": ("Ingress HTTP", 18080), "https_port": ("Ingress HTTPS", 18443)}
 """The fields of the record, each with its name and the first port to try. The usual ports stay free for the host's own
 cluster."""
+_FIRST_PUBLISHED = 19000
 _FIELDS = {name: field for field, (name, _) in _PORTS.items()}
 
 
@@ -26,13 +30,28 @@ def with_free_ports(layout: Layout, record: ClusterRecord, given: Collection[str
     fields = list(_PORTS) if record.nodes and "ingress" not in record.disable else ["port"]
     wanted = [_wanted(record, field, is_given=field in given) for field in fields]
     wanted.sort(key=lambda each: (each.fallback != 0, each.preferred == 0))  # so that no choice takes a fixed port
-    avoid = reserved_ports(clusters)
+    avoid = reserved_ports(clusters) | {parse_port(split_node(text)[0]).host_port for text in record.publish}
     chosen: dict[str, Any] = _forwarded(layout, wanted, avoid) if this_sandbox() else _probed(wanted, avoid)
     for each in wanted:
         if each.preferred not in (0, port := chosen[_FIELDS[each.name]]):
             merge = ": run `kajitori kubeconfig --merge` again" if layout.merged_kubeconfigs.exists() else ""
             warn(f"port {each.preferred} is in use, so the {each.name} moves to port {port}{merge}")
     return replace(record, **chosen)
+
+
+def publish_ports(layout: Layout, record: ClusterRecord) -> None:
+    """Forward the ports of `--publish`; without a node's name, to the first node. Raises CommandError."""
+    wanted = {}
+    for text in record.publish:
+        value, node = split_node(text)
+        port, address = parse_port(value), record.node_address(node or record.node_names[0])
+        ports = (port.node_port, port.host_port, 0 if port.host_port else _FIRST_PUBLISHED)
+        wanted[text] = Wanted(f"--publish {text}", port.protocol, address, *ports, port.host_address).encode()
+    response, _ = request(layout.sandbox, {"forward": "published", "wanted": list(wanted.values()), "avoid": []})
+    for failed, why in response["failures"]:
+        allow = f", or run `sudo sysctl net.ipv4.ip_unprivileged_port_start={failed['preferred']}`"
+        fix = allow if why == os.strerror(errno.EACCES) else ""
+        raise CommandError(f"{failed['name']}: the host's port is not available ({why}): choose another{fix}")
 
 
 def _wanted(record: ClusterRecord, field: str, *, is_given: bool) -> Wanted:
@@ -52,7 +71,7 @@ def reserved_ports(clusters: Path) -> set[int]:
 
 
 def _forwarded(layout: Layout, wanted: list[Wanted], avoid: set[int]) -> dict[str, int]:
-    message = {"forward": "cluster", "wanted": [asdict(each) for each in wanted], "avoid": sorted(avoid)}
+    message = {"forward": "cluster", "wanted": [each.encode() for each in wanted], "avoid": sorted(avoid)}
     response, _ = request(layout.sandbox, message)
     for failed, why in response["failures"]:
         raise _rejection(Wanted(**failed), why)

@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from kajitori.cluster.datadir.sandbox import Forward
+from kajitori.cluster.sandbox.port_choices import PortChoices
 from kajitori.cluster.sandbox.ports import KINDS, Wanted, bind_loopback
 from kajitori.cluster.sandbox.relay import connected, relay_tcp, relay_udp
 from kajitori.kit.files import replace_file
@@ -40,8 +41,8 @@ class _Open:
 class Forwarder:
     """`host` runs functions in the host's network namespace."""
 
-    def __init__(self, host: Executor, listing: Path) -> None:
-        self._host, self._listing = host, listing
+    def __init__(self, host: Executor, listing: Path, choices: PortChoices) -> None:
+        self._host, self._listing, self._choices = host, listing, choices
         self._groups: dict[str, dict[tuple[str, str], _Open]] = {}
         self._turn = asyncio.Lock()
 
@@ -56,9 +57,10 @@ class Forwarder:
             for key in [key for key, own in present.items() if key not in by_key or not own.serves(by_key[key])]:
                 await present.pop(key).close()
             failures = []
-            for key, each in by_key.items():
-                if key in present:
-                    continue
+            new = [key for key in by_key if key not in present]
+            avoid = {*avoid, *(self._choices.of_others() if new else ())}
+            for key in sorted(new, key=lambda key: not self._choices.last(*key)):
+                each = by_key[key]
                 try:
                     if len(present) >= FORWARDS_MAX:
                         raise OSError(f"a cluster forwards at most {FORWARDS_MAX} ports")
@@ -67,12 +69,17 @@ class Forwarder:
                     failures.append((each, error.strerror or str(error)))
             listed = [asdict(own.forward) for each in self._groups.values() for own in each.values()]
             replace_file(self._listing, json.dumps(listed).encode())
+            # The cluster's record has its own ports, which are the same inside.
+            self._choices.remember(own.forward for key, own in present.items() if by_key[key].port)
             return [own.forward for own in present.values()], failures
 
     async def _open(self, wanted: Wanted, avoid: Collection[int]) -> _Open:
-        listeners = await asyncio.get_running_loop().run_in_executor(self._host, bind_loopback, wanted, avoid)
+        last = self._choices.last(wanted.name, wanted.protocol)
+        listeners = await asyncio.get_running_loop().run_in_executor(self._host, bind_loopback, wanted, avoid, last)
         host_port = listeners[0].getsockname()[1]
-        forward = Forward(wanted.name, wanted.protocol, host_port, wanted.address, wanted.port or host_port)
+        forward = Forward(
+            wanted.name, wanted.protocol, host_port, wanted.address, wanted.port or host_port, wanted.host_address
+        )
 
         async def connect(_client: object = None) -> socket.socket:
             family = socket.AF_INET6 if ":" in forward.address else socket.AF_INET

@@ -22,6 +22,7 @@ _SHOWN: Mapping[str, Callable[[str], bool]] = {
     "/run": lambda name: name in _SHARED_IN_RUN,
 }
 """For each private directory, which of the host's entries appear in it."""
+_KUBELET_SETTINGS = ("config.json", "seccomp", "credential-provider", "credential-provider-config.yaml")
 _BELOW_SYS = ("kernel/security", "fs/selinux", "fs/bpf")
 
 
@@ -32,9 +33,19 @@ def isolate(layout: Layout, cgroups: Mapping[Path, Path], *, is_root: bool) -> N
         _replace(Path(directory), _SHOWN[directory], layout.root)
     for name in ("net.d", "bin"):
         (layout.sandbox.cni / name).mkdir(parents=True, exist_ok=True)
-    Path("/etc/cni").symlink_to(layout.sandbox.cni)
+    _link(Path("/etc/cni"), layout.sandbox.cni)
+    for setting in (Path("/var/lib/kubelet", name) for name in _KUBELET_SETTINGS):
+        if os.access(_original(setting), os.R_OK) and not setting.exists():
+            _link(setting, _original(setting))
+    for name in ("pods", "containers"):
+        Path("/var/log", name).mkdir(exist_ok=True)
     _replace_sys(cgroups, is_root=is_root)
     mount("none", Path("/"), flags=MS_SHARED | MS_REC)
+
+
+def reach_host(path: Path) -> Path:
+    """The path by which a process in the sandbox reaches a file of the host, even a hidden one."""
+    return _original(path) if any(map(path.is_relative_to, PRIVATE_DIRECTORIES)) else path
 
 
 def _original(path: Path) -> Path:
@@ -55,7 +66,7 @@ def _keep_originals() -> None:
     for parent in (Path("/"), Path("/var")):
         for entry in parent.iterdir():
             if not (link := draft / entry.relative_to("/")).exists():
-                link.symlink_to(entry)
+                link.symlink_to(os.path.relpath(entry, _original(parent)))
     mount(str(_DRAFT), HOST.parent, flags=MS_MOVE)
 
 
@@ -67,7 +78,13 @@ def _replace(directory: Path, is_shown: Callable[[str], bool], data_dir: Path) -
         if data_dir.is_relative_to(own):  # its path must be the same after links are resolved
             _bind(entry, own)
         elif is_shown(entry.name):
-            own.symlink_to(entry.readlink() if entry.is_symlink() else entry)
+            _link(own, directory / entry.readlink() if entry.is_symlink() else entry)
+
+
+def _link(link: Path, target: Path) -> None:
+    """A relative link also works in a container that mounts `/` somewhere else."""
+    link.parent.mkdir(exist_ok=True)
+    link.symlink_to(os.path.relpath(target, link.parent))
 
 
 def _replace_sys(cgroups: Mapping[Path, Path], *, is_root: bool) -> None:

@@ -4,7 +4,7 @@ import errno
 import socket
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 
 KINDS = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
 _TRIES = 1000
@@ -22,37 +22,45 @@ class Wanted:
     port: int
     preferred: int
     fallback: int
+    host_address: str = ""
+
+    def encode(self) -> dict[str, object]:
+        """The sandbox's process survives an upgrade, and those of earlier releases know no `host_address`."""
+        return {name: value for name, value in asdict(self).items() if value or name != "host_address"}
 
 
-def candidates(wanted: Wanted, avoid: Collection[int]) -> Iterator[int]:
+def candidates(wanted: Wanted, avoid: Collection[int], last: int = 0) -> Iterator[int]:
+    if last and wanted.fallback:
+        yield last
     if wanted.preferred:
         yield wanted.preferred
     if wanted.fallback:
         yield from (port for port in range(wanted.fallback, min(wanted.fallback + _TRIES, 65536)) if port not in avoid)
 
 
-def bind_loopback(wanted: Wanted, avoid: Collection[int]) -> list[socket.socket]:
-    """Listening sockets for the first free candidate. Raises OSError for the last one."""
+def bind_loopback(wanted: Wanted, avoid: Collection[int], last: int = 0) -> list[socket.socket]:
+    """Listening sockets for the first free candidate, or for the port that it had `last`. Raises OSError."""
     failure = OSError(errno.EADDRINUSE, "no port is free")
-    for port in candidates(wanted, avoid):
+    for port in candidates(wanted, avoid, last):
         try:
-            return _bind(KINDS[wanted.protocol], port)
+            return _bind(KINDS[wanted.protocol], port, wanted.host_address)
         except OSError as error:
             failure = error
     raise failure
 
 
-def _bind(kind: socket.SocketKind, port: int) -> list[socket.socket]:
+def _bind(kind: socket.SocketKind, port: int, only: str) -> list[socket.socket]:
     """Clients try both addresses for `localhost`, so another user must not be able to take one of them."""
     with ExitStack() as opened:
-        found = []
-        for family, address in ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")):
+        found: list[socket.socket] = []
+        for address in (only,) if only else ("127.0.0.1", "::1"):
+            family = socket.AF_INET6 if ":" in address else socket.AF_INET
             try:
                 listener = opened.enter_context(socket.socket(family, kind))
                 listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
                 listener.bind((address, port))
             except OSError as error:
-                if family == socket.AF_INET6 and error.errno in _WITHOUT_IPV6:
+                if found and error.errno in _WITHOUT_IPV6:
                     break
                 raise
             if kind == socket.SOCK_STREAM:

@@ -4,7 +4,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.cluster.datadir.locations import cluster_name, clusters_dir
 from kajitori.kit.errors import CommandError
 
 
@@ -21,8 +21,7 @@ def registered(clusters: Path) -> dict[Path, str]:
 
 def is_named(data_dir: Path) -> bool:
     """Whether this user's cluster has a name, or will have one when it is created."""
-    clusters = clusters_dir()
-    return data_dir.parent == clusters or bool(registered(clusters).get(data_dir))
+    return data_dir.parent == clusters_dir() or bool(cluster_name(data_dir))
 
 
 def register(clusters: Path, data_dir: Path, name: str = "") -> None:

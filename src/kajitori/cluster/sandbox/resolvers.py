@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from kajitori.cluster.sandbox.local_names import respond_locally
 from kajitori.cluster.sandbox.network import ADDRESS, redirect
 from kajitori.cluster.sandbox.relay import Tasks, connected, relay_tcp
 
@@ -93,8 +94,19 @@ class Resolvers:
         family, *_, address = (await loop.run_in_executor(self._host, find))[0]  # `%eth0` is the host's interface
         return await connected(await loop.run_in_executor(self._host, socket.socket, family, kind), *address)
 
-    async def _open_stream(self, index: int, _client: socket.socket) -> socket.socket:
-        return await self._try_from(index, partial(self._connect, socket.SOCK_STREAM))
+    async def _open_stream(self, index: int, client: socket.socket) -> socket.socket:
+        """The connection is relayed from its first query for another name on."""
+        loop = asyncio.get_running_loop()
+        while True:
+            length = await _receive(client, 2)
+            query = await _receive(client, int.from_bytes(length))
+            if (response := respond_locally(query)) is None:
+                break
+            await loop.sock_sendall(client, len(response).to_bytes(2) + response)
+        server = await self._try_from(index, partial(self._connect, socket.SOCK_STREAM))
+        with suppress(OSError):  # the relay notices it, and closes the socket
+            await loop.sock_sendall(server, length + query)
+        return server
 
     async def _serve_datagrams(self, index: int, listener: socket.socket) -> None:
         loop = asyncio.get_running_loop()
@@ -106,7 +118,7 @@ class Resolvers:
 
         async def respond(query: bytes, client: tuple[str, int]) -> None:
             with suppress(OSError):
-                listener.sendto(await self._try_from(index, partial(exchange, query)), client)
+                listener.sendto(respond_locally(query) or await self._try_from(index, partial(exchange, query)), client)
 
         with Tasks() as tasks:
             while True:
@@ -115,3 +127,14 @@ class Resolvers:
                     if len(tasks.running) < QUERIES_MAX:
                         tasks.start(respond(query, client))
                 await asyncio.sleep(0)
+
+
+async def _receive(connection: socket.socket, size: int) -> bytes:
+    """Raises OSError."""
+    found = b""
+    async with asyncio.timeout(_TIMEOUT_S):
+        while len(found) < size:
+            if not (piece := await asyncio.get_running_loop().sock_recv(connection, size - len(found))):
+                raise ConnectionResetError
+            found += piece
+    return found

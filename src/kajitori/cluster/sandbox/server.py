@@ -15,6 +15,7 @@ from kajitori.cluster.datadir.sandbox import SandboxLayout
 from kajitori.cluster.sandbox.control import Message, receive, send
 from kajitori.cluster.sandbox.forwarding import Forwarder
 from kajitori.cluster.sandbox.network import start_slirp
+from kajitori.cluster.sandbox.port_choices import PortChoices
 from kajitori.cluster.sandbox.ports import Wanted
 
 logger = logging.getLogger(__name__)
@@ -28,9 +29,9 @@ _SLIRP_RESTART_S = 1.0
 class Server:
     """`host` runs functions in the host's network and mount namespaces. `netns` is the sandbox's network namespace."""
 
-    def __init__(self, files: SandboxLayout, host: Executor, netns: int, slirp: int) -> None:
+    def __init__(self, files: SandboxLayout, clusters: Path, host: Executor, netns: int, slirp: int) -> None:
         self._files, self._host, self._netns, self._slirp = files, host, netns, slirp
-        self._forwarder = Forwarder(host, files.ports)
+        self._forwarder = Forwarder(host, files.ports, PortChoices(files.port_choices, clusters))
         self._commands: dict[int, asyncio.Future[int]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._is_used = False

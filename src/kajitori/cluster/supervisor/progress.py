@@ -14,6 +14,7 @@ from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.host.service_unit import USUAL
 from kajitori.cluster.host.user import sudo_user
+from kajitori.kit.addresses import with_port
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system.console import export_command, quoted
@@ -90,7 +91,7 @@ class TerminalReporter:
         elif event is Event.DONE:
             self._print(f"kubeconfig: {self._layout.kubeconfig}{self._remark}")
             for forward in self._layout.sandbox.forwards():
-                self._print(f"{forward.name}: 127.0.0.1:{forward.host_port}")
+                self._print(f"{forward.name}: {with_port(forward.host_address or '127.0.0.1', forward.host_port)}")
             with contextlib.suppress(CommandError):
                 self._print(next_steps(self._layout, require_record(self._layout)))
         else:

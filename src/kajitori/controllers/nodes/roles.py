@@ -1,15 +1,34 @@
 """Labels the nodes that share their machine with the control plane, so that `kubectl get nodes` shows their role.
 
 A node may not give itself this label (NodeRestriction). These nodes get no taint: one machine may be the whole cluster.
+The labels and taints of `up --node-label` and `--node-taint` are set here for the same reason.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 
 from kajitori.api.kinds.core import NODE
-from kajitori.api.meta import ObjectKey, labels_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
+
+APPLIED = "kajitori.io/applied-node-options"
+"""The annotation with the labels and taints of the options. Users' later edits stay until the options change."""
+
+
+def options_patch(node: Object, labels: Mapping[str, str], taints: Sequence[Mapping[str, str]]) -> Object | None:
+    wanted = [f"{key}={value}" for key, value in labels.items()]
+    wanted += [f"{each['key']}={each.get('value', '')}:{each['effect']}" for each in taints]
+    if (before := annotations_of(node).get(APPLIED, "").split()) == wanted:
+        return None
+    owned = {(text.partition("=")[0], text.partition(":")[2]) for text in (*before, *wanted)}
+    kept = [each for each in node["spec"].get("taints") or () if (each["key"], each["effect"]) not in owned]
+    metadata = {
+        "resourceVersion": node["metadata"]["resourceVersion"],
+        "annotations": {APPLIED: " ".join(wanted) or None},
+        "labels": {key: labels.get(key) for key, effect in owned if not effect},
+    }
+    return {"metadata": metadata, "spec": {"taints": [*kept, *taints] or None}}
 
 
 class NodeRoleController(Controller):
@@ -27,6 +46,9 @@ class NodeRoleController(Controller):
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         node = self.nodes.get(key)
+        options = self.context.settings.node_options(key.name)
+        if node and options and (patch := options_patch(node, *options)):
+            node = await self.writes.patch(NODE, node, patch)
         if (
             node
             and key.name in self.context.settings.control_plane_nodes

@@ -143,7 +143,12 @@ class LocalPathProvisioner(Controller):
         source = None
         if not why and source_of(claim):
             source, why = self._source(claim)
-        if not why and source and node and not share_machine(name_of(node), local_path.node_of(source)):
+        if (
+            not why
+            and source
+            and node
+            and not share_machine(name_of(node), local_path.node_of(source), self.context.settings.node_names)
+        ):
             # The scheduler notices that the volume is not on its node, and places the pod again.
             node = self.nodes.get(ObjectKey("", local_path.node_of(source)))
             why = "" if node else f"node {local_path.node_of(source)}, which has the dataSource, is not in the cluster"
@@ -156,7 +161,8 @@ class LocalPathProvisioner(Controller):
         return None
 
     async def _create(self, claim: Object, storage_class: Object, node: Object, source: Object | None) -> None:
-        volume = make_volume(claim, storage_class, node, self.context.settings.volumes_dir, self.nodes.list(), source)
+        settings, nodes = self.context.settings, self.nodes.list()
+        volume = make_volume(claim, storage_class, node, settings.volumes_dir, nodes, source, settings.node_names)
         if self.volumes.get(key_of(volume)) is not None:
             return
         await self.writes.create(PERSISTENT_VOLUME, volume)

@@ -1,10 +1,10 @@
 """The PersistentVolume that the local-path provisioner creates for a claim. Pure."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from kajitori.api.meta import Object, ObjectKey, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects import local_path
-from kajitori.api.objects.machines import OF_FIRST_MACHINE, SIMULATED
+from kajitori.api.objects.machines import SIMULATED, is_of_first_machine
 from kajitori.api.values import quantity
 from kajitori.api.well_known import FINALIZER_PV_PROTECTION, LABEL_HOSTNAME
 from kajitori.controllers.volumes.matching import modes_of, requested
@@ -13,9 +13,9 @@ SIZED_MIN = "16Mi"
 """The smallest file system that is useful beside its journal."""
 
 
-def share_machine(one: str, other: str) -> bool:
+def share_machine(one: str, other: str, chosen_names: Collection[str]) -> bool:
     """Whether two nodes, by name, see the same directories. Only the first machine has several nodes."""
-    return one == other or bool(OF_FIRST_MACHINE.fullmatch(one) and OF_FIRST_MACHINE.fullmatch(other))
+    return one == other or all(is_of_first_machine(name, chosen_names) for name in (one, other))
 
 
 def make_volume(
@@ -25,6 +25,7 @@ def make_volume(
     volumes_dir: str,
     nodes: Iterable[Object] = (),
     source: Object | None = None,
+    chosen_names: Collection[str] = (),
 ) -> Object:
     """`nodes` are all nodes of the cluster; `source` is the volume to clone."""
     name, size = f"pvc-{uid_of(claim)}", requested(claim)
@@ -48,7 +49,9 @@ def make_volume(
             "volumeMode": "Filesystem",
             # The type is for other kubelets, which do not know the annotation.
             "hostPath": {"path": local_path.directory(volumes_dir, name), "type": "DirectoryOrCreate"},
-            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [_nodes(claim, node, nodes)]}]}},
+            "nodeAffinity": {
+                "required": {"nodeSelectorTerms": [{"matchExpressions": [_nodes(claim, node, nodes, chosen_names)]}]}
+            },
             "claimRef": {
                 "apiVersion": "v1",
                 "kind": "PersistentVolumeClaim",
@@ -94,11 +97,11 @@ def _annotations(node: Object, source: Object | None) -> dict[str, str]:
     return found
 
 
-def _nodes(claim: Object, node: Object, nodes: Iterable[Object]) -> Object:
+def _nodes(claim: Object, node: Object, nodes: Iterable[Object], chosen_names: Collection[str]) -> Object:
     """The requirement for the nodes that can use the volume. Simulated nodes count as one machine."""
     is_shared = not local_path.SHARED_MODES.isdisjoint(modes_of(claim))
     if is_shared and SIMULATED in labels_of(node):
         return {"key": SIMULATED, "operator": "Exists"}
-    peers = [each for each in nodes if share_machine(name_of(each), name_of(node))] if is_shared else []
+    peers = [each for each in nodes if share_machine(name_of(each), name_of(node), chosen_names)] if is_shared else []
     hostnames = {labels_of(each).get(LABEL_HOSTNAME, name_of(each)) for each in (node, *peers)}
     return {"key": LABEL_HOSTNAME, "operator": "In", "values": sorted(hostnames)}

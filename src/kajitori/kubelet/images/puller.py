@@ -3,7 +3,6 @@
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import SECRET
@@ -34,8 +33,6 @@ logger = logging.getLogger(__name__)
 
 PULL_BACKOFF = Backoff(initial_s=10.0, max_s=300.0)
 
-NODE_FILES = (Path("/var/lib/kubelet/config.json"),)
-"""Files where upstream's agent keeps credentials for all pods."""
 
 _SEEN_S, _LOOK_S = 10.0, 0.05
 """The runtime sees a copied image a moment later: the longest wait for that, and the pause between two checks."""
@@ -109,7 +106,7 @@ class Images:
         self._runtime = runtime
         self._clock = clock
         self._objects = objects
-        self._files = (config.root_dir / "config.json", *NODE_FILES)
+        self._files = tuple(filter(None, (config.registry_auth, config.root_dir / "config.json", config.node_auth)))
         self._providers = CredentialProviders(
             clock, objects, config.credential_providers, config.credential_programs, metrics
         )

@@ -5,37 +5,44 @@ and several nodes may share a machine. So hostPath volumes and plugin endpoints 
 directories, and paths in calls to a plugin are translated back. The same holds for containerd's socket.
 """
 
-import os
+from functools import partial
 from pathlib import Path
 
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
+from kajitori.kubelet.node_files import NodeFiles, normalize
 
 STANDARD_ROOT = Path("/var/lib/kubelet")
 REGISTRY = "plugins_registry"
 NODE_DIRECTORIES = ("pods", "plugins", REGISTRY, "device-plugins", "pod-resources")
 """The directories that each node has for itself. Other entries, such as `seccomp`, belong to the machine."""
-_CDI_ALIASES = (CDI_DIR, Path("/run/cdi"))
+_CDI = normalize(CDI_DIR)
 _CNI = Path("/opt/cni")
-_CONTAINERD_ALIASES = (Path("/run/containerd"), Path("/var/run/containerd"))
+_CONTAINERD = Path("/run/containerd")
 
 
 def host_path(config: KubeletConfig, path: str | Path) -> Path:
     """The location on the host of what a pod on this node calls `path`."""
-    normal = Path("/" + os.path.normpath(path).lstrip("/"))
+    files = node_files(config)
+    return files.locate(path) if files else _standard_path(config, normalize(path)) or Path(path)
+
+
+def node_files(config: KubeletConfig) -> NodeFiles | None:
+    return NodeFiles(config.node_name, config.files, partial(_standard_path, config)) if config.files else None
+
+
+def _standard_path(config: KubeletConfig, normal: Path) -> Path | None:
     if normal.is_relative_to(STANDARD_ROOT):
         inside = normal.relative_to(STANDARD_ROOT)
         if not inside.parts or inside.parts[0] in NODE_DIRECTORIES:
             return config.root_dir / inside
-    for alias in _CDI_ALIASES:
-        if normal.is_relative_to(alias):
-            return config.cdi_dir / normal.relative_to(alias)
+    if normal.is_relative_to(_CDI):
+        return config.cdi_dir / normal.relative_to(_CDI)
     if config.cni_dir and normal.is_relative_to(_CNI):
         return config.cni_dir / normal.relative_to(_CNI)
-    for alias in _CONTAINERD_ALIASES:
-        if normal.is_relative_to(alias):
-            return _containerd_path(config.containerd, normal.relative_to(alias)) or Path(path)
-    return Path(path)
+    if normal.is_relative_to(_CONTAINERD):
+        return _containerd_path(config.containerd, normal.relative_to(_CONTAINERD))
+    return None
 
 
 def _containerd_path(config: ContainerdConfig, inside: Path) -> Path | None:

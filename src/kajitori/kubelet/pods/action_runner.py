@@ -24,7 +24,7 @@ from kajitori.kubelet.cgroups.limits import container_resources, pod_cgroup, pod
 from kajitori.kubelet.devices.edits import AllocationRejected, DeviceProblem
 from kajitori.kubelet.images.puller import ImageProblem
 from kajitori.kubelet.metrics import CONTAINER_TYPES
-from kajitori.kubelet.plugins.paths import host_path
+from kajitori.kubelet.plugins.paths import host_path, node_files
 from kajitori.kubelet.pods.actions import (
     Action,
     CreateSandbox,
@@ -95,6 +95,7 @@ class PodActions:
                 lambda volume: create_directory(context.client, volume),
                 lambda path: host_path(context.config, path),
                 context.volume_plugins,
+                lambda: node_files(context.config),
             ),
         )
         self.starter = ContainerStarter(context, state, self._volumes)

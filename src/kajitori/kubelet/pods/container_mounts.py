@@ -3,6 +3,7 @@
 import logging
 import os
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.meta import Object
@@ -29,7 +30,17 @@ class ContainerMounts:
     async def mounts(self, container: Object, environment: Mapping[str, str]) -> list[Mount]:
         """Raises ConfigProblem or WrongSubPath."""
         wanted = enumerate(container.get("volumeMounts") or ())
-        return [await self._mount(container["name"], index, mount, environment) for index, mount in wanted]
+        try:
+            found = [await self._mount(container["name"], index, mount, environment) for index, mount in wanted]
+        except OSError as error:
+            raise ConfigProblem(f"cannot prepare the node's files: {error}") from error
+        targets = [Path(mounts[0].container_path) for mounts in found]
+        return [
+            mount
+            for own, mounts in zip(targets, found, strict=True)
+            for mount in mounts
+            if not any(own in other.parents and Path(mount.container_path).is_relative_to(other) for other in targets)
+        ]
 
     def devices(self, container: Object) -> tuple[Device, ...]:
         """Raises ConfigProblem."""
@@ -44,14 +55,13 @@ class ContainerMounts:
             found.append(Device(device["devicePath"], str(path), permissions))
         return tuple(found)
 
-    async def _mount(self, container: str, index: int, mount: Object, environment: Mapping[str, str]) -> Mount:
+    async def _mount(self, container: str, index: int, mount: Object, environment: Mapping[str, str]) -> list[Mount]:
+        """A directory of the node may need further mounts below the first."""
         name, target = mount["name"], mount["mountPath"]
         path = self._volumes.paths.get(name)
         if path is None:
             raise ConfigProblem(f'cannot find volume "{name}" to mount into container "{container}"')
-        if relative := sub_path_of(mount, environment):
-            path = await in_own_thread(lambda: self._sub_path(container, index, name, relative))
-        return Mount(
+        found = Mount(
             target if target.startswith("/") else "/" + target,
             str(path),
             bool(mount.get("readOnly")) or name in self._volumes.read_only,
@@ -59,12 +69,21 @@ class ContainerMounts:
             is_recursively_read_only(mount, supported=self._recursive_read_only),
             relabel=not RELABELLED.isdisjoint(self._kinds.get(name, ())),
         )
+        relative, node_path = sub_path_of(mount, environment), self._volumes.mounted[name].placement.node_path
+        if node_path and (files := self._volumes.node_files()):
+            node_path, relative = files.descend(node_path, relative)
+            if not relative:
+                return list(files.expand(node_path, found))
+            found = next(files.expand(node_path, found))
+        if relative:
+            path = await in_own_thread(lambda: self._sub_path(container, index, name, Path(found.host_path), relative))
+        return [replace(found, host_path=str(path))]
 
-    def _sub_path(self, container: str, index: int, volume: str, relative: str) -> Path:
+    def _sub_path(self, container: str, index: int, volume: str, root: Path, relative: str) -> Path:
         """Mount a part of a volume on the node, for the runtime to mount it into the container. Returns where it is."""
         target = self._pod_dir / SUB_PATHS / volume / container / str(index)
         try:
-            found = open_sub_path(self._volumes.paths[volume], relative, make="image" not in self._kinds[volume])
+            found = open_sub_path(root, relative, make="image" not in self._kinds[volume])
             try:
                 bind_sub_path(found, target)
             finally:

@@ -4,6 +4,7 @@ import asyncio
 import os
 import secrets
 from collections.abc import Callable, Coroutine
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -15,6 +16,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.kubelet.cgroups.limits import container_limits, container_resources
 from kajitori.kubelet.devices.edits import DeviceProblem
 from kajitori.kubelet.images.puller import ImageProblem
+from kajitori.kubelet.plugins.paths import host_path
 from kajitori.kubelet.pods.actions import StartContainer
 from kajitori.kubelet.pods.admission import STRICT_GROUPS_REJECTED
 from kajitori.kubelet.pods.container_mounts import ContainerMounts
@@ -33,6 +35,7 @@ from kajitori.kubelet.runtime.interface import (
     HandlerFeatures,
     ImageRecord,
     Mount,
+    ProfileKind,
     RuntimeFailure,
     SandboxRecord,
     UserRange,
@@ -148,6 +151,12 @@ class ContainerStarter:
         message_file = self._message_file(pod, container)
         target = container.get("targetContainerName") if action.kind is ContainerKind.EPHEMERAL else None
         record = self._state.latest(target) if target else None
+        config = self._context.config
+        security = container_security(
+            pod, container, image, self._volumes.groups, seccomp_default=config.seccomp_default
+        )
+        if (seccomp := security.seccomp).kind is ProfileKind.LOCALHOST:
+            security = replace(security, seccomp=replace(seccomp, local=str(host_path(config, seccomp.local))))
         return Resolved(
             image=image.id or name,
             attempt=action.attempt,
@@ -156,9 +165,7 @@ class ContainerStarter:
             mounts=self._with_files(pod, container, await mounts.mounts(container, environment), message_file),
             devices=mounts.devices(container),
             resources=devices.pinned(pod, action.name, container_resources(pod, container, self._context.cgroups)),
-            security=container_security(
-                pod, container, image, self._volumes.groups, seccomp_default=self._context.config.seccomp_default
-            ),
+            security=security,
             namespaces=pod_namespaces(pod, record.id if record else "", self._users(pod)),
             termination_host_path=message_file,
             edits=edits,

@@ -135,7 +135,7 @@ def views(config: KubeletConfig, mounts: list[Mount]) -> list[Mount]:
         # The runtime cannot make a mount point below a read-only mount. The folders are missing before the first node's
         # first pod, and after the purge of another cluster.
         _make_folders(config.system_logs or SYSTEM_LOGS)
-    return shown
+    return list(dict.fromkeys(shown))
 
 
 def _make_folders(system_logs: Path) -> None:

@@ -26,6 +26,7 @@ from kajitori.kubelet.runtime.containerd_config import (
     read_host_traits,
     sandbox_setting,
     snapshotter_file,
+    write_registries,
 )
 from kajitori.kubelet.runtime.ctr import ctr_command, major_version
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure, RuntimeUnavailable
@@ -95,6 +96,7 @@ class Containerd:
         for directory in (config.root, config.data, config.cni_conf_dir):
             directory.mkdir(parents=True, exist_ok=True)
         traits = read_host_traits(config.root.resolve())
+        write_registries(config)
         config.config_file.write_text(config_toml(config, traits))
         replace_file(snapshotter_file(config.socket), traits.snapshotter.encode())
         command = [config.binary, "--config", str(config.config_file), "--log-level", "warn"]

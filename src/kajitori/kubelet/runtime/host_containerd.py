@@ -24,7 +24,7 @@ RUNC = "io.containerd.runc.v2"
 BY_SYSTEMD = "SystemdCgroup"
 Table = dict[str, Any]
 _RUNTIME_PLUGINS = ("io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri", "cri")
-_IMAGE_PLUGINS = ("io.containerd.cri.v1.images", "io.containerd.grpc.v1.cri", "cri")
+IMAGE_PLUGINS = ("io.containerd.cri.v1.images", "io.containerd.grpc.v1.cri", "cri")
 """Names of the same settings in versions 3, 2 and 1 of the configuration."""
 
 
@@ -61,6 +61,8 @@ def mirror_endpoints(path: Path) -> set[tuple[str, int]]:
         for file in Path(directory).glob("*/hosts.toml"):
             for _, document in _documents(file, set()):
                 urls += document.get("host") or ()
+                if "localhost" in file.parent.name:  # a mirror's error would hide that this registry was not reached
+                    urls.append(file.parent.name)
     found = set()
     for url in map(str, urls):
         with contextlib.suppress(ValueError):
@@ -86,7 +88,7 @@ def _joined(found: HostContainerd, plugins: Table) -> HostContainerd:
         settings = (plugins.get(name) or {}).get("containerd") or {}
         runtimes |= {handler: dict(runtime) for handler, runtime in (settings.get("runtimes") or {}).items()}
         default = settings.get("default_runtime_name") or default
-    for name in _IMAGE_PLUGINS:
+    for name in IMAGE_PLUGINS:
         registry |= (plugins.get(name) or {}).get("registry") or {}
     return HostContainerd(runtimes, default, registry)
 

@@ -21,6 +21,7 @@ from kajitori.kubelet.volumes.host_mounts import (
 from kajitori.kubelet.volumes.host_path import settle_host_path
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
 from kajitori.kubelet.volumes.nested_mounts import make_nested_mount_points
+from kajitori.kubelet.node_files import NodeFiles, normalize
 from kajitori.kubelet.volumes.payload import MissingPart
 
 ImageVolume = Callable[[Object, Path], Awaitable[None]]
@@ -94,15 +95,20 @@ class ImagePlugin(VolumePlugin):
 class HostPathPlugin(VolumePlugin):
     name = "kubernetes.io/host-path"
 
-    def __init__(self, translate: Callable[[str], Path]) -> None:
-        self._translate = translate
+    def __init__(self, translate: Callable[[str], Path], files: Callable[[], NodeFiles | None]) -> None:
+        self._translate, self._files = translate, files
 
     async def set_up(self, use: VolumeUse) -> Placement:
         if use.spec.get("mountOptions") and not use.is_block:
             raise MissingPart("mount options are not supported for this volume type")
-        path, kind = self._translate(use.source["path"]), use.source.get("type") or ""
+        given, kind = use.source["path"], use.source.get("type") or ""
+        if files := self._files():
+            path = files.prepare(given, creates=not kind or kind.endswith("OrCreate"))
+            kind = kind or ("" if path.exists() else "DirectoryOrCreate")  # a claim lasts only while its path exists
+        else:
+            path = self._translate(given)
         settle_host_path(path, "BlockDevice" if use.is_block else kind)
-        return Placement(path, must_exist=bool(kind))
+        return Placement(path, must_exist=bool(use.source.get("type")), node_path=normalize(given))
 
 
 class NfsPlugin(VolumePlugin):
@@ -120,8 +126,15 @@ class LocalPlugin(VolumePlugin):
 
     name = "kubernetes.io/local-volume"
 
+    def __init__(self, files: Callable[[], NodeFiles | None]) -> None:
+        self._files = files
+
     async def set_up(self, use: VolumeUse) -> Placement:
-        source = path = Path(use.source["path"])
+        files, given = self._files(), use.source["path"]
+        source = path = files.prepare(given, creates=False) if files else Path(given)
+        if files and files.is_read_only(normalize(given)):
+            settle_host_path(path, "Directory")
+            return Placement(path, must_exist=True, node_path=normalize(given))
         if use.is_block:
             settle_host_path(source, "BlockDevice")
             return Placement(source)

@@ -58,6 +58,8 @@ class Placement:
     """Whether the path is checked before each container starts. The runtime would create an empty directory."""
     takes_fs_group: bool = False
     """Whether the caller gives the files to the pod's `fsGroup`."""
+    node_path: Path | None = None
+    """The volume's path in the node's own file system, if it has one."""
 
 
 class VolumePlugin:

@@ -22,6 +22,7 @@ from kajitori.kubelet.volumes.host_path import WrongHostPath
 from kajitori.kubelet.volumes.image import ImageMountFailed
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
 from kajitori.kubelet.volumes.local_path import LocalPathPlugin
+from kajitori.kubelet.node_files import NodeFiles
 from kajitori.kubelet.volumes.ownership import own_by_group
 from kajitori.kubelet.volumes.payload import MissingPart
 from kajitori.kubelet.volumes.persistent import COMMON, check_affinity, persistent_volume, supplemental_group
@@ -47,6 +48,7 @@ class VolumesNode:
     """Translates the path of a hostPath volume."""
     plugins: Mapping[str, VolumePlugin] = field(default_factory=dict)
     """Plugins with state for the whole node, by the field that selects them."""
+    files: Callable[[], NodeFiles | None] = lambda: None
 
 
 @dataclass(slots=True)
@@ -75,15 +77,16 @@ class PodVolumes:
         node: VolumesNode | None = None,
     ) -> None:
         self._node = node = node or VolumesNode()
+        self.node_files = node.files
         self._directory = directory
         self._source = source
         self._clock = clock
         self._plugins: dict[str, VolumePlugin] = {
             **{key: in_tree.ContentPlugin(key, contents, clock, node.memory_bytes) for key in in_tree.CONTENT_PLUGINS},
             "emptyDir": in_tree.EmptyDirPlugin(node.memory_bytes),
-            "hostPath": in_tree.HostPathPlugin(node.host_path),
+            "hostPath": in_tree.HostPathPlugin(node.host_path, node.files),
             "image": in_tree.ImagePlugin(image_volume),
-            "local": in_tree.LocalPlugin(),
+            "local": in_tree.LocalPlugin(node.files),
             "nfs": in_tree.NfsPlugin(),
             **node.plugins,
         }

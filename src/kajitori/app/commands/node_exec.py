@@ -1,0 +1,83 @@
+"""`kajitori node exec` runs a program of the host in a node's network and file system."""
+
+import ctypes
+import os
+import signal
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import NoReturn
+
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import require_running
+from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.nodes.configurations import kubelet_config
+from kajitori.cluster.sandbox.mounts import HOST, MS_SLAVE
+from kajitori.kit.errors import CannotRun, CommandError
+from kajitori.kit.files import reset_umask
+from kajitori.kit.mounts import MS_BIND, MS_REC, mount
+from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.plugins.paths import node_files
+from kajitori.kubelet.pods.log_links import views
+from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE
+from kajitori.kubelet.runtime.interface import Mount
+from kajitori.network.errors import NetworkError
+from kajitori.network.kernel.netns import enter_netns, take_hostname
+from kajitori.network.layout import netns_of
+
+_CLONE_NEWNS, _MS_RDONLY, _MS_REMOUNT = 1 << 17, 1, 1 << 5
+_ROOT = HOST / ".node"
+_PROGRAMS = ("/bin", "/sbin", "/lib", "/lib64", "/usr", "/nix", "/etc/alternatives")
+"""A node without the host's files borrows these."""
+
+
+def exec_on_node(data_dir: Path, node: str, command: Sequence[str]) -> NoReturn:
+    """Replace this process with the command. Raises CommandError."""
+    layout = Layout(data_dir)
+    record = require_record(layout)
+    if node not in record.node_names:
+        raise CommandError(f"this machine has no node {node}; its nodes: {', '.join(record.node_names) or 'none'}")
+    require_running(layout)
+    reset_umask()
+    config = kubelet_config(layout, record, node)
+    try:
+        enter_netns(netns_of(record.number_of(node)))
+        take_hostname(node)
+        _enter_files(config)
+    except (NetworkError, OSError) as error:
+        raise CommandError(f"cannot enter {node}: {error}") from error
+    socket = "/run/containerd/containerd.sock" if config.files else str(config.containerd.socket)
+    os.environ.update(
+        CONTAINERD_ADDRESS=socket, CONTAINERD_NAMESPACE=CRI_NAMESPACE, CONTAINER_RUNTIME_ENDPOINT=f"unix://{socket}"
+    )
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+    try:
+        os.execvp(command[0], list(command))
+    except OSError as error:
+        raise CannotRun(command[0], error) from error
+
+
+def _with_programs(config: KubeletConfig) -> KubeletConfig:
+    if (files := config.files) is None or files.shows_host:
+        return config
+    programs = {path: path for path in map(Path, _PROGRAMS) if path.exists() and path not in files.mounts}
+    return replace(
+        config, files=replace(files, mounts={**programs, **files.mounts}, read_only=files.read_only.union(programs))
+    )
+
+
+def _enter_files(config: KubeletConfig) -> None:
+    if (files := node_files(_with_programs(config))) is None:
+        return
+    mounts = views(config, list(files.expand(Path("/"), Mount(str(_ROOT), ""), writable=True)))
+    if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNS):
+        raise OSError(os.strerror(ctypes.get_errno()))
+    mount("none", Path("/"), flags=MS_SLAVE | MS_REC)
+    _ROOT.mkdir(exist_ok=True)
+    for each in mounts:
+        mount(each.host_path, target := Path(each.container_path), flags=MS_BIND | MS_REC)
+        if each.read_only:  # a user namespace must keep the mount's other restrictions
+            kept = os.statvfs(target).f_flag & (os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC)
+            mount("none", target, flags=_MS_REMOUNT | MS_BIND | _MS_RDONLY | kept)
+    os.chroot(_ROOT)
+    os.chdir("/")

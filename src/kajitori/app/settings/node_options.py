@@ -1,0 +1,112 @@
+"""Checks the options of `up` for nodes and registries. Functions raise CommandError."""
+
+import os
+import re
+
+from kajitori.api.objects.machines import OF_FIRST_MACHINE, SIMULATED_PREFIX
+from kajitori.cluster.credentials.identities import CONTROL_PLANE, DNS, INGRESS, PROXY, SCHEDULER, SIMULATOR
+from kajitori.cluster.credentials.prepare import SUPERUSER
+from kajitori.cluster.datadir.node_options import parse_label, parse_mount, parse_port, parse_taint, split_node
+from kajitori.cluster.datadir.options import NODE_FIELDS, SANDBOX_FIELDS
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.sandbox import this_sandbox
+from kajitori.kit.console import warn
+from kajitori.kit.errors import CommandError
+
+NAME_LENGTH_MAX = 58
+"""The name is part of the path of containerd's sockets."""
+VALUES_MAX = 1024
+_LABEL = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+_RESERVED = {CONTROL_PLANE, DNS, INGRESS, PROXY, SCHEDULER, SIMULATOR, SUPERUSER}
+_RESERVED |= {"admin", "apiserver", "audit", "controllers", "etcd", "supervisor", "switch"}
+"""Identities and components have their files in the same directories as nodes."""
+
+
+def _option(field: str) -> str:
+    return f"--{field.replace('_', '-')}"
+
+
+def check_node_options(before: ClusterRecord | None, record: ClusterRecord) -> None:
+    """`before` is None unless the cluster has run."""
+    _check_names(before, record)
+    if before and before.local_registry and not record.local_registry:
+        warn("to stop announcing the registry, run `kubectl delete configmap -n kube-public local-registry-hosting`")
+    if not (used := record.changed(NODE_FIELDS)):
+        return
+    if not record.nodes and (not before or record.publish):
+        raise CommandError(f"{_option(used[0])} needs real nodes: use --nodes 1, or omit it")
+    if not this_sandbox() and (fields := record.changed(SANDBOX_FIELDS)):
+        raise CommandError(f"{_option(fields[0])} is for named and rootless clusters: create one with --name")
+    _check_scopes(record)
+    _check_labels(record)
+    _check_mounts_and_ports(record)
+    _check_registries(record)
+
+
+def _check_names(before: ClusterRecord | None, record: ClusterRecord) -> None:
+    for number, name in enumerate(record.node_name, 1):
+        if not re.fullmatch(rf"{_LABEL}(\.{_LABEL})*", name) or len(name) > NAME_LENGTH_MAX:
+            raise CommandError(f"--node-name {name}: use up to {NAME_LENGTH_MAX} lowercase letters, digits, - and .")
+        is_of_other = record.node_name.count(name) > 1 or (
+            OF_FIRST_MACHINE.fullmatch(name) and name != f"node-{number}"
+        )
+        if is_of_other or name in _RESERVED or re.fullmatch(rf"(apiserver-|{SIMULATED_PREFIX})[0-9]+", name):
+            raise CommandError(f"--node-name {name}: another node or a component has this name: choose another")
+    if before and before.node_name != record.node_name:
+        for number in sorted({*before.node_numbers, *range(1, len(before.node_name) + 1)}):
+            if (name := before.name_of(number)) != record.name_of(number):
+                raise CommandError(f"--node-name: {name} cannot be renamed: keep its name, or create a new cluster")
+    if len(record.node_name) > record.nodes and not before:
+        raise CommandError(f"--node-name: there are more names than nodes: add --nodes {len(record.node_name)}")
+
+
+def _check_scopes(record: ClusterRecord) -> None:
+    """Removed nodes keep their options, and get them again when they are added."""
+    for field in ("node_label", "node_taint", "mount", "publish"):
+        if len(getattr(record, field)) > VALUES_MAX:
+            raise CommandError(f"{_option(field)}: at most {VALUES_MAX} values are allowed")
+        for text in getattr(record, field):
+            if not (node := split_node(text)[1]) or node in record.node_names:
+                continue
+            problem = f"{_option(field)} {text}: there is no node {node}; the nodes are {', '.join(record.node_names)}"
+            if node not in map(record.name_of, range(1, 65)):
+                raise CommandError(problem)
+            warn(problem)
+
+
+def _check_labels(record: ClusterRecord) -> None:
+    from kajitori.api.validation import checks
+
+    pairs = {f"--node-label {text}": parse_label(split_node(text)[0]) for text in record.node_label}
+    for text in record.node_taint:
+        taint = parse_taint(split_node(text)[0])
+        pairs[f"--node-taint {text}"] = taint["key"], taint.get("value", "")
+    for option, (key, value) in pairs.items():
+        for error in checks.labels(option, {key: value}):
+            raise CommandError(f"{option}: {error.message}")
+
+
+def _check_mounts_and_ports(record: ClusterRecord) -> None:
+    from kajitori.cluster.sandbox.mounts import reach_host
+
+    for text in record.mount:
+        if not os.access(reach_host(source := parse_mount(split_node(text)[0]).source), os.F_OK):
+            raise CommandError(f"--mount {text}: {source} does not exist: create it, or change --mount")
+    for text in record.publish:
+        parse_port(split_node(text)[0])
+    for text in record.host_port:
+        if not re.fullmatch("[1-9][0-9]{0,4}", text) or int(text) > 65535:
+            raise CommandError(f"--host-port {text}: must be the number of a TCP port")
+
+
+def _check_registries(record: ClusterRecord) -> None:
+    from kajitori.cluster.nodes.registries import check_registries, hosts_files
+    from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, read_host_containerd
+
+    check_registries(record)
+    if (
+        hosts_files(record)
+        and record.host_files
+        and not read_host_containerd(HOST_CONFIG, "").registry.get("config_path")
+    ):
+        warn(f"the mirrors and TLS settings in {HOST_CONFIG} are ignored, because this cluster has its own")

@@ -1,0 +1,79 @@
+"""The options of `up` for nodes and registries."""
+
+import json
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from kajitori.api.patch import merge
+from kajitori.app.commands.preflight import check_settings
+from kajitori.app.settings import node_options
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.node_options import taints_of
+from kajitori.cluster.datadir.record import ClusterRecord, encode_record
+from kajitori.cluster.nodes.registries import hosts_files
+from kajitori.controllers.nodes.roles import options_patch
+from kajitori.kit.errors import CommandError
+
+
+@pytest.mark.parametrize(
+    ("field", "value", "message"),
+    [
+        ("node_name", "../a", "lowercase letters"),
+        ("node_name", "admin", "has this name"),
+        ("node_name", "node-2", "has this name"),
+        ("node_label", "zone", "KEY=VALUE"),
+        ("node_label", "zone=a b", "Invalid value"),
+        ("node_label", "zone=a@other", "no node other"),
+        ("node_taint", "gpu:Never", "NoSchedule"),
+        ("mount", "/usr:relative", "absolute path"),
+        ("mount", "/kajitori-missing:/a", "does not exist"),
+        ("publish", "70000:80", "up to 65535"),
+        ("publish", "1.2:80:80", "IPv4 or IPv6"),
+        ("host_port", "53/udp", "TCP port"),
+        ("registry_mirror", "a.test=https://ann:secret@b.test", r"https://\.\.\.@b.test: must be REGISTRY=URL"),
+        ("insecure_registry", "../a", "HOST:PORT"),
+        ("registry_ca", f"a.test={__file__}", "PEM certificates"),
+        ("apiserver", "--runtime-config=apps/v1=false", "controllers need apps/v1"),
+    ],
+)
+def test_invalid_values_are_rejected(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, field: str, value: str, message: str
+) -> None:
+    monkeypatch.setattr(node_options, "this_sandbox", lambda: True)
+    with pytest.raises(CommandError, match=message):
+        check_settings(Layout(tmp_path), ClusterRecord(**{field: (value,)}))
+
+
+def test_the_hosts_own_cluster_has_no_mounts() -> None:
+    with pytest.raises(CommandError, match="--mount is for named"):
+        node_options.check_node_options(None, ClusterRecord(mount=("/usr:/a",)))
+
+
+def test_a_node_keeps_its_name() -> None:
+    with pytest.raises(CommandError, match="node-1 cannot be renamed"):
+        node_options.check_node_options(ClusterRecord(), ClusterRecord(node_name=("main",)))
+
+
+def test_earlier_releases_reject_a_cluster_with_these_options(tmp_path: Path) -> None:
+    assert json.loads(encode_record(Layout(tmp_path), ClusterRecord(host_files=False)))["format"] == 6
+
+
+def test_a_mirror_gets_its_ca_and_only_insecure_registries_get_plain_http() -> None:
+    record = ClusterRecord(
+        registry_mirror=("*=https://m.test",), registry_ca=("m.test=/ca",), insecure_registry=("a.test:5000",)
+    )
+    files = hosts_files(record)
+    assert tomllib.loads(files["_default"])["host"]["https://m.test"]["ca"] == ["/ca"]
+    assert [name for name, text in files.items() if "http://" in text or "skip_verify" in text] == ["a.test:5000"]
+
+
+def test_changed_options_replace_only_their_own_labels_and_taints() -> None:
+    other, own = {"key": "other", "effect": "NoSchedule"}, taints_of(["gpu=a:NoSchedule@n", "b:NoExecute@m"], "n")
+    node = {"metadata": {"resourceVersion": "1", "labels": {"other": "1"}}, "spec": {"taints": [other, *own]}}
+    node = merge.apply(node, options_patch(node, {"zone": "a"}, own))
+    assert node["spec"]["taints"] == [other, {"key": "gpu", "value": "a", "effect": "NoSchedule"}]
+    assert options_patch(node | {"spec": {}}, {"zone": "a"}, own) is None
+    node = merge.apply(node, options_patch(node, {"rack": "b"}, ()))
+    assert (node["metadata"]["labels"], node["spec"]["taints"]) == ({"other": "1", "rack": "b"}, [other])

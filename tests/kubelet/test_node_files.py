@@ -1,0 +1,81 @@
+"""Where the paths of a node in a sandbox lead."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from kajitori.cluster.datadir.volume_format import OWN_NODES, PLAIN_VOLUMES, volume_format
+from kajitori.kubelet.config import NodeFilesConfig
+from kajitori.kubelet.runtime.interface import Mount
+from kajitori.kubelet.node_files import NodeFiles
+
+Files = Callable[..., NodeFiles]
+
+
+@pytest.fixture
+def private(tmp_path: Path) -> Path:
+    """It stands for /etc or /var/lib."""
+    (found := tmp_path / "private").mkdir()
+    (found / "group").write_text("root")
+    (found / "dangling").symlink_to("nowhere")
+    return found
+
+
+@pytest.fixture
+def files(tmp_path: Path, private: Path) -> Files:
+    def of(node: str = "a", **settings: object) -> NodeFiles:
+        directories = {"directory": tmp_path / f"volumes/node-files-{node}", "run_dir": tmp_path / f"run-{node}"}
+        return NodeFiles(
+            node, NodeFilesConfig(**directories, private=(str(private), "/run"), **settings), lambda _: None
+        )
+
+    return of
+
+
+@pytest.mark.parametrize("path", ["/kajitori-test/pg", "/var/kajitori-test", "/var/run/kajitori-test"])
+def test_a_new_path_belongs_to_one_node(files: Files, tmp_path: Path, path: str) -> None:
+    first, second = files("a").prepare(path, creates=True), files("b").prepare(path, creates=True)
+    assert first != second
+    assert first.is_relative_to(tmp_path) and second.is_relative_to(tmp_path)
+
+
+def test_paths_of_the_host_keep_their_meaning_and_the_format(files: Files, tmp_path: Path, private: Path) -> None:
+    for path in (Path("/usr"), Path("/dev/null"), private / "group", tmp_path / "new/output"):
+        assert files().prepare(path, creates=True) == path
+    assert volume_format(tmp_path / "volumes") == PLAIN_VOLUMES
+
+
+def test_data_stays_when_the_host_gets_the_same_path(files: Files, tmp_path: Path, private: Path) -> None:
+    (own := files().prepare(private / "agent", creates=True)).mkdir(parents=True)
+    (private / "agent").mkdir()
+    assert files().locate(private / "agent/state") == own / "state"
+    assert files("b").locate(private / "agent") == private / "agent"
+    assert volume_format(tmp_path / "volumes") == OWN_NODES
+
+
+def test_a_private_directory_has_the_hosts_entries_without_links(files: Files, private: Path) -> None:
+    base, *entries = files().expand(private, Mount("/host", "", read_only=True))
+    assert entries == [Mount("/host/group", str(private / "group"), read_only=True)]
+    assert Path(base.host_path, "group").is_file()
+    assert files().descend(private, "group") == (private / "group", "")
+    assert files().descend(private, "own/file") == (private, "own/file")
+
+
+def test_a_bidirectional_mount_gets_no_mounts_below_it(files: Files, private: Path) -> None:
+    assert len(list(files().expand(private, Mount("/host", "", propagation="Bidirectional")))) == 1
+
+
+@pytest.mark.parametrize("path", ["/usr", "/tmp", "/etc/passwd", "/dev/../home", "//root"])
+def test_without_host_files_only_the_kernels_are_shown(files: Files, tmp_path: Path, path: str) -> None:
+    assert files(shows_host=False).locate(path).is_relative_to(tmp_path / "volumes")
+    assert files(shows_host=False).locate("/dev/null") == Path("/dev/null")
+
+
+def test_a_read_only_mount_stays_so_below_a_writable_volume(files: Files, private: Path) -> None:
+    target = Path("/kajitori-test/source")
+    node = files(mounts={target: private}, read_only=frozenset({target}))
+    base, inner = node.expand(target.parent, Mount("/v", ""))
+    assert not base.read_only
+    assert inner == Mount("/v/source", str(private), read_only=True)
+    assert next(node.expand(target / "group", Mount("/v", ""))).read_only
