@@ -45,3 +45,16 @@ jobs:
       - run: pip install --no-deps --require-hashes -r requirements/tested.txt
       - run: pip install --no-deps --no-build-isolation .
       - run: pytest -n auto -m "not e2e and not slow"
+
+  action:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/kind
+        with:
+          cluster_name: test
+      - run: kubectl wait --for=condition=Ready node/test-control-plane
+      - run: kind delete cluster --name test

@@ -14,7 +14,7 @@ from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
 from tools.harness.cluster import ROOT, TIMEOUT, eventually
 from tools.harness.machines import laboratory
-from tools.harness.ordinary_user import UID, OrdinaryUser
+from tools.harness.ordinary_user import HOME, UID, OrdinaryUser
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -189,4 +189,99 @@ def test_the_operator_example_passes_under_xdist(user: OrdinaryUser) -> None:
     os.chown(shutil.copy(base, cache), UID, UID)  # the machine has no network
     user.run("cp", "-r", str(EXAMPLE), "example")
     assert "1 passed" in user.run("sh", "-c", "TMPDIR=$HOME pytest -n1 example").stdout
+    eventually(lambda: leftovers(user) == [], "nothing left")
+
+
+def with_host_paths(name: str, node: str, **paths: str) -> dict:
+    """Each volume is mounted at `/NAME`."""
+    volumes = [{"name": key, "hostPath": {"path": path}} for key, path in paths.items()]
+    mounts = [{"name": key, "mountPath": f"/{key}", "readOnly": key.startswith("host")} for key in paths]
+    return pod(
+        name,
+        spec={"nodeName": node, "volumes": volumes},
+        volumeMounts=mounts,
+        ports=[{"containerPort": 8080, "hostPort": 80}],
+    )
+
+
+def test_nodes_have_their_own_names_files_ports_and_registries(user: OrdinaryUser) -> None:
+    def read(name: str, script: str) -> list[str]:
+        return dev.kubectl("exec", name, "--", "sh", "-ec", script).split()
+
+    dev, remote = Named(user, "dev"), f"{user.machine.address}:5001"
+    registry = (str(ROOT / "tools/harness/registry.py"), "busybox.tar", "127.0.0.1:5353", "127.0.0.1")
+    user.run(
+        "sh",
+        "-c",
+        '{ python "$@" 2>/dev/null & } | head -1',
+        "sh",
+        *registry,
+        "127.0.0.1:5000",
+        "127.0.0.1:5002",
+        remote,
+    )
+    user.run("sh", "-c", "mkdir source; echo mounted > source/file")
+    options = "--nodes=2 --node-name=main --node-name=edge --mount=source:/srv/source:ro --publish=8088:80@edge "
+    options += "--node-label=node-role.kubernetes.io/edge=@edge --node-taint=edge:NoSchedule@edge --host-port=5000 "
+    options += f"--registry-mirror=a.test=http://127.0.0.1:5002 --local-registry={remote} --disable=ingress "
+    dev.run("up", "--detach", "--wait", *options.split(), "--runtime-config=networking.k8s.io/v1beta1=true")
+    paths = {"data": "/mnt/data", "agent": "/var/lib/agent", "source": "/srv/source", "host": "/", "hostetc": "/etc"}
+    pods = [with_host_paths(node, node, **paths) for node in ("main", "edge")]
+    for each, image in zip(pods, ("a.test/mirrored:1", f"{remote}/plain:1"), strict=True):
+        each["spec"]["containers"][0]["image"] = image
+    dev.apply(*pods)
+    dev.kubectl("wait", "--for=condition=Ready", "pod/main", "pod/edge", TIMEOUT)
+    assert dev.kubectl("get", "nodes", "-l", "node-role.kubernetes.io/edge", "-o=jsonpath={..taints..key}") == "edge"
+    assert remote in dev.kubectl("get", "cm", "-n", "kube-public", "local-registry-hosting", "-o", "yaml")
+    assert "networking.k8s.io/v1beta1" in dev.kubectl("api-versions", "--context=admin@kajitori")
+    assert dev.kubectl("config", "current-context") == "dev\n"
+    dev.serves("--publish 8088:80@edge")
+
+    assert read("edge", "echo kept | tee /data/a > /agent/a; cat /host/mnt/data/a /source/file") == ["kept", "mounted"]
+    assert read("main", "find /data /agent -type f; touch /source/new || echo read-only") == ["read-only"]
+    assert read("edge", "find /hostetc /host/etc -maxdepth 1 -type l; grep -q root /hostetc/group") == []
+    assert [name.split("_")[1] for name in read("edge", "ls /host/var/log/pods")] == ["edge"]
+    reach = "for port in 5000 5002; do ! wget -qO /tmp/a host.kajitori.internal:$port/manifests/1 || echo $port; done"
+    assert read("edge", reach) == ["5000"]
+    script = "hostname; cat /var/lib/agent/a; mkdir /opt/new; ctr images list -q | grep -c plain:1; exit 7"
+    done = user.run("kajitori", "node", "exec", "--name=dev", "edge", "--", "sh", "-ec", script, check=False)
+    assert (done.stdout.split(), done.returncode) == (["edge", "kept", "1"], 7), done.stderr
+
+    dev.run("backup", "--volumes", "dev.tar.gz")
+    dev.run("down", "--purge", "--yes")
+    assert (user.home / "source/file").exists()
+    dev.run("restore", "dev.tar.gz")
+    dev.run("up", "--detach", "--wait")
+    dev.shows("kept\nkept", "exec", "edge", "--", "cat", "/data/a", "/agent/a")
+    dev.run("node", "remove", "--force", "edge")
+    dev.run("down", "--purge", "--yes")
+
+
+def test_a_script_for_kind_works_through_a_link(user: OrdinaryUser) -> None:
+    kind, cluster = partial(user.run, "./kind"), Named(user, "kind-v1.35")
+    user.run("sh", "-c", 'ln -s "$(command -v kajitori)" kind; echo private > secret')
+    worker = {
+        "role": "worker",
+        "extraPortMappings": [{"containerPort": 80, "hostPort": 8088}],
+        "extraMounts": [{"hostPath": "out", "containerPath": "/out"}],
+    }
+    config = {"kind": "Cluster", "apiVersion": "kind.x-k8s.io/v1alpha4", "name": "v1.35", "nodes": [{}, worker]}
+    assert (
+        kind("create", "cluster", "--config=-", "--image=kindest/node:v1.35.0", stdin=json.dumps(config)).stdout == ""
+    )
+    assert kind("get", "nodes", "-A").stdout.split() == ["v1.35-control-plane", "v1.35-worker"]
+    classes = user.run("kubectl", "--context=kind-v1.35", "get", "storageclass,ingressclass", "-o", "name").stdout
+    assert classes.split() == ["storageclass.storage.k8s.io/standard"]
+    loaded = kind("load", "image-archive", "busybox.tar", "-n", "v1.35", "--nodes", "v1.35-worker").stderr
+    assert "worker" in loaded and "control-plane" not in loaded
+    cluster.apply(with_host_paths("web", "", out="/out", home=str(HOME), host="/"))
+    cluster.serves("--publish 8088:80/tcp@v1.35-worker")
+    script = "touch /out/written; cat /host/etc/hostname; find /home /host/usr /host/tmp -type f"
+    assert cluster.kubectl("exec", "web", "--", "sh", "-ec", script) == "v1.35-worker\n"
+    assert (user.home / "out/written").exists()
+    assert user.run("kajitori", "node", "exec", *cluster.option, "v1.35-worker", "ls", "/out").stdout == "written\n"
+    assert kind("export", "logs", "logs", "-n", "v1.35").stdout == "logs\n"
+    assert list(user.home.glob("logs/v1.35-worker/containers/web_*.log"))
+    kind("delete", "clusters", "--all")
+    assert user.run("kubectl", "config", "get-contexts", "-o", "name").stdout == ""
     eventually(lambda: leftovers(user) == [], "nothing left")

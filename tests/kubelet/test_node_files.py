@@ -7,8 +7,8 @@ import pytest
 
 from kajitori.cluster.datadir.volume_format import OWN_NODES, PLAIN_VOLUMES, volume_format
 from kajitori.kubelet.config import NodeFilesConfig
-from kajitori.kubelet.runtime.interface import Mount
 from kajitori.kubelet.node_files import NodeFiles
+from kajitori.kubelet.runtime.interface import Mount
 
 Files = Callable[..., NodeFiles]
 

@@ -13,6 +13,7 @@ from tools.benchmarks.apiserver.failover import measure_failover
 from tools.benchmarks.apiserver.servers import measure_servers
 from tools.benchmarks.controlplane import workloads
 from tools.benchmarks.network.links import measure_links
+from tools.benchmarks.node.kind import measure_kind
 from tools.benchmarks.node.latency import measure_idle, measure_pods, measure_start
 from tools.benchmarks.node.rootless import measure_rootless
 from tools.harness.connection import Target
@@ -22,7 +23,7 @@ PARTS = ("node", "links", "api", "loops", "failover", "servers")
 
 
 def _measure_node(arguments: argparse.Namespace) -> None:
-    for figure in measure_start(arguments.rounds):
+    for figure in (*measure_start(arguments.rounds), measure_kind(arguments.rounds)):
         print(figure.row(), flush=True)
     with running(()) as (cluster, _):
         for figure in measure_pods(cluster, arguments.pods):

@@ -36,6 +36,7 @@ def run_lint(report: Report) -> None:
     ]
     if report.has_program("shellcheck", "the check of shell scripts"):
         commands.append(("shellcheck", "--external-sources", "--check-sourced", "run", ".ci/run"))
+        commands.append(("shellcheck", *Path(".github/actions").glob("*/*.sh")))
     if report.has_program("actionlint", "the check of the workflows"):
         commands.append(("actionlint", *Path(".github/workflows").glob("*.yml")))
     beside = [Phase("documentation site", [python("tools.site")])]

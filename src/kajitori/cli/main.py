@@ -25,6 +25,7 @@ SECTIONS = {
         "down": "lifecycle",
         "restart": "lifecycle",
         "list": "clusters",
+        "kind": "kind",
     },
     "Using a cluster": {
         "kubectl": "kubectl",
@@ -176,7 +177,15 @@ def _find_system_programs() -> None:
     os.environ["PATH"] = os.pathsep.join([*present, *(each for each in ("/usr/sbin", "/sbin") if each not in present)])
 
 
+def main_of_kind() -> None:
+    """The console script `kajitori-kind`."""
+    sys.argv[0] = "kind"
+    main()
+
+
 def main() -> None:
+    if sys.argv[0].rpartition(os.sep)[2] == "kind":
+        sys.argv.insert(1, "kind")
     use_utf8()
     try:
         shortcuts.turned_off()

@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from tools.benchmarks.node.kind import measure_kind
 from tools.benchmarks.node.latency import measure_pods, measure_start
 from tools.harness.cluster import ROOT
 from tools.harness.machines import laboratory
@@ -44,7 +45,7 @@ def measure_rootless(arguments: argparse.Namespace) -> None:
     if os.geteuid() == 0:
         _as_ordinary_user(arguments)
         return
-    measured = measure_start(arguments.rounds)
+    measured = [*measure_start(arguments.rounds), measure_kind(arguments.rounds)]
     with running(()) as (cluster, _):
         time.sleep(arguments.idle)
         memory = memory_by_program(cluster)

@@ -25,10 +25,10 @@ from kajitori.cluster.nodes.registries import hosts_files
 from kajitori.cluster.sandbox.mounts import reach_host
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig, NodeFilesConfig
+from kajitori.kubelet.node_files import normalize
 from kajitori.kubelet.plugins.paths import STANDARD_ROOT, host_path
 from kajitori.kubelet.pods.log_links import SYSTEM_LOGS
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR
-from kajitori.kubelet.node_files import normalize
 from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
 from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT

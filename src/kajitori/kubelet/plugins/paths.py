@@ -9,8 +9,8 @@ from functools import partial
 from pathlib import Path
 
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
 from kajitori.kubelet.node_files import NodeFiles, normalize
+from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
 
 STANDARD_ROOT = Path("/var/lib/kubelet")
 REGISTRY = "plugins_registry"

@@ -7,6 +7,7 @@ from pathlib import Path
 from kajitori.api.meta import Object
 from kajitori.kit.clock import Clock
 from kajitori.kit.mounts import is_mount
+from kajitori.kubelet.node_files import NodeFiles, normalize
 from kajitori.kubelet.volumes.atomic_writer import write_payload
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.empty_dir import make_directory, make_empty_dir, make_in_memory, memory_size
@@ -21,7 +22,6 @@ from kajitori.kubelet.volumes.host_mounts import (
 from kajitori.kubelet.volumes.host_path import settle_host_path
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
 from kajitori.kubelet.volumes.nested_mounts import make_nested_mount_points
-from kajitori.kubelet.node_files import NodeFiles, normalize
 from kajitori.kubelet.volumes.payload import MissingPart
 
 ImageVolume = Callable[[Object, Path], Awaitable[None]]

@@ -14,6 +14,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import Clock
 from kajitori.kit.mounts import remove_tree, unmount_under
 from kajitori.kit.threads import in_own_thread
+from kajitori.kubelet.node_files import NodeFiles
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.volumes import in_tree
 from kajitori.kubelet.volumes.content import Contents, Downward
@@ -22,7 +23,6 @@ from kajitori.kubelet.volumes.host_path import WrongHostPath
 from kajitori.kubelet.volumes.image import ImageMountFailed
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
 from kajitori.kubelet.volumes.local_path import LocalPathPlugin
-from kajitori.kubelet.node_files import NodeFiles
 from kajitori.kubelet.volumes.ownership import own_by_group
 from kajitori.kubelet.volumes.payload import MissingPart
 from kajitori.kubelet.volumes.persistent import COMMON, check_affinity, persistent_volume, supplemental_group
