@@ -136,7 +136,9 @@ def has_route(resource: Resource, info: RequestInfo) -> bool:
     if resource.verbs == _ASKED and not info.collection:
         return False
     if info.namespace:
-        return resource.namespaced or info.resource == "namespaces"
+        # The request was authorized in this namespace, so it must not reach another Namespace object.
+        is_itself = resource.qualified_name == "namespaces" and not info.collection and info.name == info.namespace
+        return resource.namespaced or is_itself
     return not resource.namespaced or (info.collection and "list" in resource.verbs)
 
 

@@ -101,7 +101,9 @@ def is_long_running(info: RequestInfo) -> bool:
 
 
 def attributes_of(user: User, info: RequestInfo, query: Query) -> Attributes:
-    """The attributes of a request for authorization and the audit log."""
+    """The attributes of a request for authorization and the audit log. A verb that ignores selectors gets none, or an
+    authorizer would take the request for narrower than it is."""
+    selects = info.verb in ("list", "watch", "deletecollection")
     return Attributes(
         user,
         info.verb,
@@ -112,6 +114,6 @@ def attributes_of(user: User, info: RequestInfo, query: Query) -> Attributes:
         info.namespace,
         info.name,
         info.path,
-        query.get("labelSelector"),
-        query.get("fieldSelector"),
+        query.get("labelSelector") if selects else "",
+        query.get("fieldSelector") if selects else "",
     )
