@@ -107,8 +107,8 @@ class RandomWorld:
             spec["defaultBackend"] = self._backend()
         if rng.random() < 0.5:
             spec["tls"] = [self._tls() for _ in range(rng.randint(1, 3))]
-        names = rng.sample(sorted(_ANNOTATIONS), rng.choice([0, 0, 1, 2, 6, 10]))
-        annotations = {PREFIX + name: rng.choice(_ANNOTATIONS[name]) for name in names}
+        names = rng.sample(sorted(ANNOTATIONS), rng.choice([0, 0, 1, 2, 6, 10]))
+        annotations = {PREFIX + name: rng.choice(ANNOTATIONS[name]) for name in names}
         namespace = rng.choice(["a", "b"])
         meta = {"namespace": namespace, "name": f"i{number}", "annotations": annotations}
         return {"metadata": meta, "spec": spec}
@@ -202,7 +202,7 @@ _PATH_PARTS = [
     "x" * 500,
 ]
 _EXTERNAL = ["example.org", "s1.b.svc.cluster.local", "s5.a.svc.cluster.local", "127.0.0.1", "10.0.0.1", "localhost"]
-_ANNOTATIONS = {
+ANNOTATIONS = {
     "ssl-redirect": ["true", "no"],
     "force-ssl-redirect": ["true"],
     "permanent-redirect": ["https://x.test", "/a", "ftp://x", "https://x.test:99999/%zz", "https://"],

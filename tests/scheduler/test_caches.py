@@ -1,0 +1,71 @@
+"""What the scheduler has cached for one pod is never used for a pod that differs in any field."""
+
+import pytest
+
+from kajitori.api.kinds import apps, core
+from kajitori.api.meta import ObjectKey
+from kajitori.scheduler.feasibility.default_selectors import DefaultSelectors
+from kajitori.scheduler.model.spec_view import SpecView, spec_view
+from tests.support.caches import assert_cache_agrees, checking_rows, vary
+
+CONTAINER = {
+    "image": "i:1",
+    "ports": [{"hostPort": 80}],
+    "resources": {"requests": {"cpu": "1", "memory": "900000000"}},
+}
+NEIGHBOUR = {"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "web"}}}
+ZONE = {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["a", "b"]}]}
+SPEC = {
+    "containers": [CONTAINER | {"name": "c"}],
+    "initContainers": [CONTAINER | {"name": "i"}],
+    "nodeSelector": {"disk": "ssd"},
+    "tolerations": [{"key": "team", "value": "a"}],
+    "volumes": [{"name": "i", "image": {"reference": "r"}}, {"name": "d", "gcePersistentDisk": {"pdName": "d"}}],
+    "hostNetwork": True,
+    "hostUsers": False,
+    "topologySpreadConstraints": [NEIGHBOUR | {"maxSkew": 9, "whenUnsatisfiable": "DoNotSchedule"}],
+    "affinity": {
+        "nodeAffinity": {
+            "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [ZONE]},
+            "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": ZONE}],
+        },
+        "podAffinity": {
+            "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": NEIGHBOUR}]
+        },
+    },
+}
+
+
+def test_cached_view_equals_a_new_one():
+    for spec in (SPEC, *vary(SPEC)):
+        for name in (name for name in vars(SpecView) if not name.startswith("_")):
+            assert getattr(spec_view(spec), name) == getattr(SpecView(spec), name), (name, spec)
+
+
+def test_cached_rows_equal_computed_ones(world, pod):
+    for number, effect in enumerate(["NoSchedule", "PreferNoSchedule"] * 4):
+        taints = [{"key": "team", "value": "a", "effect": effect}]
+        world.node(f"n{number}", labels={"zone": "abc"[number % 3], "disk": "ssd"}, taints=taints)
+    spec = SPEC | {"hostUsers": True}
+    with checking_rows():
+        for _ in range(3):
+            assert world.place(pod(labels={"app": "web"}, **spec))
+            for other in vary(spec):
+                if "In2" not in repr(other):  # the API rejects that operator
+                    world.decide(pod(labels={"app": "web"}, **other))
+
+
+@pytest.mark.anyio
+async def test_cached_default_selector_equals_a_new_one(world, monkeypatch):
+    owners = {apps.REPLICA_SET: {ObjectKey("team", "web"): {"spec": {"selector": {"matchLabels": {"hash": "1"}}}}}}
+    monkeypatch.setattr(type(world.cluster), "objects", lambda _, kind: owners[kind])
+
+    def create():
+        selectors = DefaultSelectors(world.cluster)
+        service = {"metadata": {"namespace": "team", "name": "s"}, "spec": {"selector": {"app": "web"}}}
+        selectors.object_changed(core.SERVICE, None, service)
+        return lambda metadata: selectors.selector(world.view({"metadata": metadata, "spec": SPEC}))
+
+    owner = {"kind": "ReplicaSet", "name": "web", "controller": True}
+    metadata = {"namespace": "team", "name": "p", "uid": "u", "labels": {"app": "web"}, "ownerReferences": [owner]}
+    await assert_cache_agrees(create, metadata, vary(metadata))
