@@ -195,14 +195,16 @@ class ServiceAccountAuthenticator:
         if digest not in self._verified and (token.count(".") != 2 or not self._is_ours(token)):
             return None
         claims = self._verify(token, digest)
-        if claims["iss"] == LEGACY_ISSUER:
-            return await self._legacy_user(token, claims), tuple(audiences or self.audiences)
-        named, wanted = claims.get("aud") or (), audiences or self.audiences
+        is_legacy = claims["iss"] == LEGACY_ISSUER
+        named = self.audiences if is_legacy else claims.get("aud") or ()
+        wanted = audiences or self.audiences
         shared = tuple(audience for audience in named if audience in wanted)
         if not shared:
             raise InvalidToken(
                 f"token audiences {go_list(named)} is invalid for the target audiences {go_list(wanted)}"
             )
+        if is_legacy:
+            return await self._legacy_user(token, claims), shared
         user = await self._bound_user(claims)
         if not audiences:
             begins_s, ends_s = claims.get("nbf", 0) - LEEWAY_S, claims.get("exp", 0) + LEEWAY_S

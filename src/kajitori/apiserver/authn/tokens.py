@@ -31,7 +31,8 @@ class BootstrapTokens:
         if secret is None or is_deleting(secret) or secret.get("type") != SECRET_BOOTSTRAP_TOKEN:
             return None
         values = _decoded(secret)
-        if not hmac.compare_digest(values.get("token-secret", ""), token_secret) or values.get("token-id") != token_id:
+        is_right = hmac.compare_digest(values.get("token-secret", "").encode(), token_secret.encode())
+        if not is_right or values.get("token-id") != token_id:
             return None
         if values.get("usage-bootstrap-authentication") != "true" or self._expired(values.get("expiration", "")):
             return None
