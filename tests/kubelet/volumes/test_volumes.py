@@ -460,3 +460,18 @@ def test_a_volume_of_an_earlier_release_needs_its_directory(tmp_path):
     assert volumes.is_ready("v")
     (tmp_path / "pv").rmdir()
     assert not volumes.is_ready("v"), "a container that restarts must not get an empty directory"
+
+
+@pytest.mark.parametrize(("step", "calls"), [("write_bytes", 0), ("symlink_to", 0), ("rename", 0), ("symlink_to", 1)])
+def test_failed_write_leaves_a_whole_version_and_the_next_one_completes_it(tmp_path, monkeypatch, step, calls):
+    def fail(*_):
+        raise OSError("no space")
+
+    write_payload(tmp_path, files(old="1"), None, NOW_S)
+    outcomes = iter([*[getattr(Path, step)] * calls, fail])
+    with monkeypatch.context() as patch, pytest.raises(OSError, match="no space"):
+        patch.setattr(Path, step, lambda *arguments: next(outcomes)(*arguments))
+        write_payload(tmp_path, files(new="2"), None, NOW_S)
+    assert list(tmp_path.glob("..2*")) == [(tmp_path / "..data").resolve()]
+    write_payload(tmp_path, files(new="2"), None, NOW_S)
+    assert {path.name: path.read_text() for path in tmp_path.glob("[!.]*")} == {"new": "2"}

@@ -93,7 +93,11 @@ def _try_lock(descriptor: int) -> bool:
 
 
 def _is_mounted(image: Path) -> bool:
-    return bool(subprocess.run(["losetup", "--associated", str(image)], capture_output=True, check=False).stdout)
+    done = subprocess.run(["losetup", "--associated", str(image)], capture_output=True, text=True, check=False)
+    if done.returncode:
+        reason = done.stderr.strip() or f"exit code {done.returncode}"
+        raise CommandError(f"cannot check whether volume {image.parent.name} is in use ({reason}): check `losetup`")
+    return bool(done.stdout)
 
 
 def _containers_run(layout: Layout) -> bool:

@@ -19,8 +19,17 @@ def write_payload(directory: Path, payload: Payload, group: int | None, now_s: f
     """Returns whether anything changed. With `group`, the files belong to it, and it may read them (fsGroup)."""
     payload = {normpath(name): file for name, file in payload.items()}
     current = directory / DATA
-    if current.exists() and _holds(current, payload):
-        return False
+    is_outdated = not (current.exists() and _holds(current, payload))
+    try:
+        if is_outdated:
+            _write_version(directory, payload, group, now_s)
+        _link_names(directory, payload)  # an earlier write may have been interrupted before this
+    finally:
+        _remove_unused_versions(directory)
+    return is_outdated
+
+
+def _write_version(directory: Path, payload: Payload, group: int | None, now_s: float) -> None:
     stamp = datetime.fromtimestamp(now_s, UTC).strftime("..%Y_%m_%d_%H_%M_%S.")
     fresh = Path(tempfile.mkdtemp(prefix=stamp, dir=directory))
     fresh.chmod(0o755)
@@ -33,15 +42,17 @@ def write_payload(directory: Path, payload: Payload, group: int | None, now_s: f
             os.chown(path, file.owner, -1)
     if group is not None:
         own_by_group(directory, group, read_only=True)
-    old = current.readlink().name if current.is_symlink() else ""
     link = directory / NEW_DATA
     link.unlink(missing_ok=True)
     link.symlink_to(fresh.name)
-    link.rename(current)
-    _link_names(directory, payload)
-    if old:
-        shutil.rmtree(directory / old, ignore_errors=True)
-    return True
+    link.rename(directory / DATA)
+
+
+def _remove_unused_versions(directory: Path) -> None:
+    current = (directory / DATA).resolve().name
+    for version in directory.glob("..????_??_??_??_??_??.*"):
+        if version.name != current:
+            shutil.rmtree(version, ignore_errors=True)
 
 
 def _holds(current: Path, payload: Payload) -> bool:

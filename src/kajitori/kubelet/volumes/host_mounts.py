@@ -43,7 +43,9 @@ def growing_command(kind: str, device: Path, mounted_at: Path) -> tuple[str, ...
 
 async def grow_device(device: Path, mounted_at: Path) -> None:
     """Raises ExpansionFailed, or OSError when the host lacks the program."""
-    _, kind = await run("blkid", "-p", "-s", "TYPE", "-o", "value", str(device))
+    code, kind = await run("blkid", "-p", "-s", "TYPE", "-o", "value", str(device))
+    if code:
+        raise ExpansionFailed(f"ResizeFS.Resize - error checking format for device {device}: exit status {code} {kind}")
     command = growing_command(kind, device, mounted_at)
     if not command:
         raise ExpansionFailed(

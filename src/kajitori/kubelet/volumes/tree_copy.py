@@ -88,11 +88,17 @@ async def thaw(mount_point: Path) -> None:
 
 async def mark_changes(directory: Path) -> float:
     """A time that the change time of every file below the directory exceeds once the file is written again."""
-    await run("sync", "--file-system", str(directory))  # shortens the next one, during which writes count as changes
+    await _flush_file_system(directory)  # shortens the next one, during which writes count as changes
     since_s = time.time() - _MARGIN_S
     # A write through a memory mapping updates the change time only if its page was clean.
-    await run("sync", "--file-system", str(directory))
+    await _flush_file_system(directory)
     return since_s
+
+
+async def _flush_file_system(directory: Path) -> None:
+    status, output = await run("sync", "--file-system", str(directory))
+    if status:
+        raise OSError(f"sync failed with exit status {status} ({output}): check the node's disk")
 
 
 @asynccontextmanager
