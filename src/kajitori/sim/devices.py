@@ -91,7 +91,7 @@ class SimulatedDevices:
                 existing = await self._client.get(RESOURCE_SLICE, name_of(wanted))
                 if (controller_of(existing) or {}).get("uid") != uid_of(node):  # the node was replaced
                     with suppress(NotFound):
-                        await self._client.delete(RESOURCE_SLICE, name_of(wanted))
+                        await self._client.delete(RESOURCE_SLICE, name_of(wanted), uid=uid_of(existing))
                     await self._client.create(RESOURCE_SLICE, wanted)
 
     async def _create_class(self, driver: str) -> None:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME
 from kajitori.api.kinds.storage import CSI_DRIVER, CSI_NODE, VOLUME_ATTACHMENT
-from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of, uid_of
 from kajitori.api.objects import csi
 from kajitori.api.objects.pod_claims import claims_of, used_volumes
 from kajitori.api.objects.pods import is_terminal, node_name
@@ -57,7 +57,7 @@ class SimulatedVolumes:
         except AlreadyExists:
             found = await self._client.get(CSI_NODE, name_of(node))
             if found["metadata"].get("ownerReferences") != wanted["metadata"]["ownerReferences"]:
-                await self._client.delete(CSI_NODE, name_of(node))
+                await self._client.delete(CSI_NODE, name_of(node), uid=uid_of(found))
                 await self._client.create(CSI_NODE, wanted)
 
     def awaits_attachment(self, pod: Object) -> bool:

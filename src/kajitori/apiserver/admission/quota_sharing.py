@@ -13,8 +13,8 @@ import logging
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from kajitori.api.errors import AlreadyExists, Forbidden, NotFound, StatusError
-from kajitori.api.meta import Object, name_of
+from kajitori.api.errors import AlreadyExists, Conflict, Forbidden, NotFound, StatusError
+from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.quota_reservations import Reservation, Reservations
 from kajitori.apiserver.requests.interfaces import Objects
@@ -77,9 +77,9 @@ class SharedReservations:
     async def forget(self, namespace: str) -> None:
         """Deletes the reservations of a namespace that has no quota any more."""
         try:
-            if self._objects.cached(QUOTA_RESERVATIONS, namespace) is not None:
-                await self._objects.delete(QUOTA_RESERVATIONS, namespace)
-        except NotFound:
+            if (found := self._objects.cached(QUOTA_RESERVATIONS, namespace)) is not None:
+                await self._objects.delete(QUOTA_RESERVATIONS, namespace, uid=uid_of(found))
+        except (Conflict, NotFound):
             return
         except StatusError as error:
             log.warning("cannot delete the reservations of namespace %s: %s", namespace, error)

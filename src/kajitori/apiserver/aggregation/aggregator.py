@@ -9,11 +9,11 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 
-from kajitori.api.errors import AlreadyExists, NotFound, StatusError
+from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.kinds import core, discovery
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.kinds.apiregistration import API_SERVICE
-from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition
+from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition, uid_of
 from kajitori.api.registry import Registry
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import LABEL_SERVICE_NAME
@@ -167,13 +167,13 @@ class Aggregation:
     async def _step(self, step: Step) -> None:
         service = step.service
         name = name_of(service)
-        with contextlib.suppress(AlreadyExists, NotFound):
+        with contextlib.suppress(AlreadyExists, Conflict, NotFound):
             if step.action is Action.CREATE:
                 conditions: list[Object] = []
                 set_condition(conditions, LOCAL, self._now())
                 await self._objects.create(API_SERVICE, {**service, "status": {"conditions": conditions}})
             elif step.action is Action.DELETE:
-                await self._objects.delete(API_SERVICE, name)
+                await self._objects.delete(API_SERVICE, name, uid=uid_of(service))
             else:
                 await self._objects.update(API_SERVICE, name, "", lambda found: {**found, "spec": service["spec"]})
 

@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from ipaddress import ip_address
 
-from kajitori.api.errors import AlreadyExists, NotFound
+from kajitori.api.errors import AlreadyExists, Conflict, NotFound
 from kajitori.api.kinds.storage import STORAGE_CLASS
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.bootstrap import cluster, flowcontrol, policy
 from kajitori.apiserver.bootstrap.administrators import bind_administrators
@@ -40,8 +40,8 @@ async def bootstrap(objects: Objects, facts: ClusterFacts) -> None:
 async def _retire(objects: Objects, resource: Resource, name: str) -> None:
     found = objects.cached(resource, name)
     if found is not None and policy.is_ours(found):
-        with suppress(NotFound):  # another API server of the same store deleted it first
-            await objects.delete(resource, name)
+        with suppress(Conflict, NotFound):  # it was deleted or replaced through another API server
+            await objects.delete(resource, name, uid=uid_of(found))
 
 
 async def ensure(objects: Objects, wanted: Iterable[tuple[Resource, Object]], reconcile: Reconcile) -> None:

@@ -9,10 +9,19 @@ from functools import partial
 
 from kajitori.api import resource as kept_names
 from kajitori.api.defaults.extensions import CLEANUP_FINALIZER
-from kajitori.api.errors import Invalid, NotFound, StatusError
+from kajitori.api.errors import Conflict, Invalid, NotFound, StatusError
 from kajitori.api.field_errors import required
 from kajitori.api.kinds import apiextensions
-from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, namespace_of, set_condition
+from kajitori.api.meta import (
+    Object,
+    condition_is,
+    condition_of,
+    is_deleting,
+    name_of,
+    namespace_of,
+    set_condition,
+    uid_of,
+)
 from kajitori.api.patch import reset_fields
 from kajitori.api.registry import BUILT_IN_GROUPS, Registry
 from kajitori.api.resource import Resource
@@ -266,8 +275,10 @@ class CustomResourceDefinitions(RestHooks):
         async def delete(instance: Object) -> None:
             async with room:
                 try:
-                    await self._objects.delete(resource, name_of(instance), namespace_of(instance))
-                except NotFound:
+                    await self._objects.delete(
+                        resource, name_of(instance), namespace_of(instance), uid=uid_of(instance)
+                    )
+                except (Conflict, NotFound):
                     return
 
         await asyncio.gather(*(delete(instance) for instance in instances if not is_deleting(instance)))
