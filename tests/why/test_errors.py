@@ -3,7 +3,7 @@
 import pytest
 
 from kajitori.why.facts.errors import KNOWN_ERRORS, recognized
-from kajitori.why.facts.logs import Log
+from kajitori.why.facts.log_text import Log
 from kajitori.why.facts.mounts import paths_in
 
 LINES = {
@@ -34,6 +34,11 @@ LINES = {
     "kernel": "max virtual memory areas vm.max_map_count [65530] is too low, increase to at least [262144]",
     "file": "open /etc/app/config.yaml: no such file or directory",
     "syntax": 'nginx: [emerg] unknown directive "lisen" in /etc/nginx/conf.d/default.conf:2',
+    "host_rule": 'FATAL:  no pg_hba.conf entry for host "10.96.0.20", user "other", database "other", no encryption',
+    "as_root": '"root" execution of the PostgreSQL server is not permitted.',
+    "damaged": "PANIC:  could not locate a valid checkpoint record",
+    "url": "TypeError: Invalid URL",
+    "replica": "READONLY You can't write against a read only replica.",
     "connection": "dial tcp 203.0.113.7:5432: i/o timeout",
 }
 

@@ -66,7 +66,7 @@ def _findings(cluster: Cluster) -> list[str]:
             found = pool.submit(asyncio.run, examine()).result()
         except (StatusError, Disconnected, WhyError, TimeoutError) as error:
             return [f"not available: {error}"]
-    return render_scan(found).splitlines()[:_LINES_MAX] if found.findings or found.progressing else []
+    return render_scan(found).splitlines()[:_LINES_MAX] if not found.ok or found.progressing else []
 
 
 def _mask(lines: list[str], cluster: Cluster) -> list[str]:

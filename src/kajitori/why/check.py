@@ -50,7 +50,8 @@ class Text(NamedTuple):
 @dataclass(frozen=True, slots=True)
 class Finding:
     """`root` defaults to the object, or to its workload. `reason`, `category` and `risk` replace those of the case.
-    `commands` are only proposed to the gate. They may grant the `denied` request."""
+    `commands` are only proposed to the gate. They may grant the `denied` request. A finding that `is_latent` shows
+    no sign of failure, so a scan leaves it out, unless it is about a Service that a failing workload needs."""
 
     case: str
     parameters: Mapping[str, object] = field(default_factory=dict)
@@ -61,6 +62,7 @@ class Finding:
     category: Category | None = None
     state: State = "broken"
     is_symptom: bool = False
+    is_latent: bool = False
     risk: Risk | None = None
     denied: Request | None = None
 

@@ -11,8 +11,10 @@ from kajitori.network.family import family_of
 from kajitori.network.policy.documents import PORT_MAX, Direction
 from kajitori.why.chain import Chain, Hop
 from kajitori.why.explanation import WhyError
+from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.policies import End, policy_hop
 from kajitori.why.reader import Reader
+from kajitori.why.view import View
 
 PROTOCOLS = ("TCP", "UDP", "SCTP")
 
@@ -39,13 +41,36 @@ async def explain_connection(
     for pair in pairs:
         ends = [End(pod, ip, labels[namespace_of(pod)]) for pod, ip in zip(pods, pair, strict=True)]
         verdicts.append(connection_hops(policies, ends[0], ends[1], (protocol, number)))
-    chain.hops += [_with_address(pods[0], pairs[0][0]), *verdicts[0], _with_address(pods[1], pairs[0][1])]
+    chain.hops += [
+        _with_address(pods[0], pairs[0][0]),
+        *await defer_to_plugins(client, verdicts[0], names),
+        _with_address(pods[1], pairs[0][1]),
+    ]
     for (ip, _), hops in zip(pairs[1:], verdicts[1:], strict=True):
         for hop in (hop for hop in hops if hop not in verdicts[0]):
             reader.note(f"over {family_of(ip)}, the result differs: {hop.subject}: {hop.message}")
     for hop in verdicts[0]:
         await _note_rejection(reader, hop, policies.get(hop.namespace) or ())
     return chain
+
+
+async def defer_to_plugins(client: Client, hops: list[Hop], namespaces: Sequence[str]) -> list[Hop]:
+    """Replaces the verdicts of NetworkPolicies if other policies may overrule them."""
+    is_allowed = all(each.state != "broken" for each in hops)
+    if not (others := await find_other_policies(View(client), *namespaces, with_mesh=is_allowed)):
+        return hops
+    message = f"other policies also decide, and were not evaluated: {others}"
+    return [
+        Hop(
+            "NetworkPolicy",
+            namespaces[-1],
+            "",
+            "unknown",
+            "OtherPolicies",
+            message,
+            "ask the network plugin for its verdict",
+        )
+    ]
 
 
 def connection_hops(

@@ -15,7 +15,7 @@ from kajitori.why.facts.claims import claim_names
 from kajitori.why.facts.containers import containers, has_restarted
 from kajitori.why.facts.scheduling import decision_of, is_unscheduled, rejection_of
 from kajitori.why.facts.status import is_healthy, status_of, summary_of
-from kajitori.why.kinds import is_a, workload_kind
+from kajitori.why.kinds import has_pod_spec, is_a, workload_kind
 from kajitori.why.related import can_do_without, dependencies
 from kajitori.why.view import Unreadable, View
 
@@ -27,36 +27,37 @@ class Examination:
 
     def __init__(self, view: View) -> None:
         self._view = view
-        self._done: dict[str, Explanation] = {}
+        self._done: dict[tuple[str, bool], Explanation] = {}
         self._path: list[str] = []
 
-    async def explain(self, obj: Object) -> Explanation:
+    async def explain(self, obj: Object, *, is_needed: bool = False) -> Explanation:
+        """With `is_needed`, a scan also reports its latent findings."""
         view, uid = self._view, uid_of(obj)
-        if uid not in self._done:
+        with_latent = is_needed or not view.is_scan
+        if (uid, with_latent) not in self._done:
             outer = view.notes, view.has_gaps
             view.notes, view.has_gaps = [], False
             self._path.append(uid)
-            self._done[uid] = await self._explain(obj)
+            self._done[uid, with_latent] = await self._explain(obj, with_latent)
             self._path.pop()
             view.notes, view.has_gaps = outer
-        return self._done[uid]
+        return self._done[uid, with_latent]
 
-    async def _explain(self, obj: Object) -> Explanation:
+    async def _explain(self, obj: Object, with_latent: bool) -> Explanation:
         view, ref = self._view, Ref.of(obj)
-        found = Explanation(ref.kind, ref.namespace, ref.name, notes=view.notes)
+        found = Explanation(ref.kind, ref.namespace, ref.name, notes=view.notes, objects=await view.owners(obj))
         is_settled, summary = summary_of(obj)
         checks = [each for each in checks_for(ref.group, ref.kind) if each.in_scans or not view.is_scan]
         checks = [each for each in checks if each.in_deletion or not is_deleting(obj)]
-        found.causes = await self._apply([each for each in checks if each.rank < Rank.FALLBACK], obj)
+        found.causes = await self._apply([each for each in checks if each.rank < Rank.FALLBACK], obj, with_latent)
         try:
             found.children = await self._children(obj, is_settled=is_settled)
         except Unreadable as error:
-            view.note(str(error))
-            view.has_gaps = True
+            view.note_gap(error)
         if any(each.state == "broken" and not each.is_symptom for each in found.root_causes()):
             found.children = [each for each in found.children if each.state != "unknown"]  # doubts would distract
         if not found.root_causes():
-            found.causes = await self._apply([each for each in checks if each.rank is Rank.FALLBACK], obj)
+            found.causes = await self._apply([each for each in checks if each.rank is Rank.FALLBACK], obj, with_latent)
         elif any(map(_has_finding, found.children)):
             found.causes = [each.as_symptom() if each.is_symptom else each for each in found.causes]
         states = [each.state for each in found.causes] + [each.state for each in found.children]
@@ -72,15 +73,15 @@ class Examination:
                 found.decision = await decision_of(obj, view)
         return found
 
-    async def _apply(self, checks: Sequence[Check], obj: Object) -> list[Cause]:
+    async def _apply(self, checks: Sequence[Check], obj: Object, with_latent: bool) -> list[Cause]:
         view, found = self._view, list[tuple[Rank, Cause]]()
         for each in checks:
             try:
                 async for finding in each.rule(obj, view):
-                    found.append((each.rank, await each.report(finding, obj, view)))
+                    if with_latent or not finding.is_latent:
+                        found.append((each.rank, await each.report(finding, obj, view)))
             except Unreadable as error:
-                view.note(str(error))
-                view.has_gaps = True
+                view.note_gap(error)
             except NotImplementedError as error:
                 view.note(f"the check {each.id} did not run: {error}")
                 view.has_gaps = True
@@ -118,7 +119,8 @@ class Examination:
             if len(found) == (_SCANNED_CHILDREN_MAX if self._view.is_scan else _CHILDREN_MAX):
                 left_out += len(group)
                 continue
-            child = await self.explain(min(group, key=name_of))
+            is_needed = has_pod_spec(obj) and is_a(group[0], core.SERVICE)
+            child = await self.explain(min(group, key=name_of), is_needed=is_needed)
             if not child.ok and (_has_finding(child) or not await can_do_without(obj, self._view)):
                 found.append(replace(child, similar=len(group) - 1 if child.kind == "Pod" else 0))
             else:

@@ -136,6 +136,9 @@ class Explanation:
     state: State = "healthy"
     """The worst of the object's own state, its causes and its children."""
 
+    objects: Sequence[Object] = field(default=(), repr=False)
+    """The object and its owners, for filters. They are not printed."""
+
     def walk(self) -> Iterator["Explanation"]:
         yield self
         for child in self.children:

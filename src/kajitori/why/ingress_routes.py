@@ -1,8 +1,10 @@
 """Finds the Ingress rule of a request, with the code by which the Ingress controller reads and orders rules."""
 
+import copy
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, networking
@@ -14,6 +16,7 @@ from kajitori.network.envoy.resources.rules import Rule
 from kajitori.network.envoy.resources.settings import Settings
 from kajitori.network.ingress.ingress_rules import by_age, read_ingress, route
 from kajitori.why.chain import Hop, State
+from kajitori.why.facts.controllers import routes_like_nginx
 from kajitori.why.http_request import HttpRequest
 from kajitori.why.reader import Reader
 
@@ -51,17 +54,20 @@ async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Seque
     ours = class_names(classes) if classes is not None else USUAL_CLASSES
     known = {name_of(each) for each in classes or ()}
     by_controller: defaultdict[str | None, list[Object]] = defaultdict(list)
-    for ingress in ingresses:
+    foreign = {key_of(each): each for each in ingresses if not routes_like_nginx(each, classes or ())}
+    for ingress in (_read_wildcards(each) if key_of(each) in foreign else each for each in ingresses):
         is_ours = class_of(ingress) in ours
         by_controller[None if is_ours else class_of(ingress)].append(ingress if is_ours else _routing_only(ingress))
     found = [(rule, name) for name, group in by_controller.items() if (rule := rule_for(request, group))]
+    if undecided := _find_undecided(request, list(foreign.values()), [rule for rule, _ in found]):
+        await _note_warnings(reader, undecided)
+        message = f"another controller serves it, and decides by its own rules where {request.path} leads"
+        return Entrance([Hop("Ingress", *key_of(undecided), "unknown", "OtherController", message)], is_specific=True)
     if not found:
         return None
     rule, other = max(found, key=lambda each: (bool(each[0].host), each[1] is None, each[1] in known))
     ingress = next(each for each in ingresses if key_of(each) == rule.owner)
-    warnings = [each for each in await reader.events(ingress) if each.get("type") == "Warning"]
-    for event in warnings[:_EVENTS_MAX]:
-        reader.note(f"Ingress {rule.owner} has the event {event.get('reason')}: {event.get('message')}")
+    await _note_warnings(reader, ingress)
     has_address = bool(((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress"))
     if other is not None and classes is not None and other not in known and not has_address:
         problem = f"its class {other} does not exist" if other else "it has no class"
@@ -75,12 +81,46 @@ async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Seque
         hops.append(Hop("Ingress", *rule.owner, "unknown", "NoAddress", problem, fix))
     if other is not None:
         reader.note(f"another controller serves Ingress {rule.owner}; its paths were matched as in ingress-nginx")
-    hops += await _certificate_hops(reader, request, ingress)
+    certificates = await _certificate_hops(reader, request, ingress)
+    hops += [replace(each, state="unknown") if rule.owner in foreign else each for each in certificates]
     hop = _hop(request, rule, is_ours=other is None)
     for note in _conditions(request, rule):
         reader.note(note)
     backends = [rule.backend] if rule.backend and hop.reason == "Matched" else []
     return Entrance([*hops, hop], backends, bool(rule.host))
+
+
+async def _note_warnings(reader: Reader, ingress: Object) -> None:
+    for event in [each for each in await reader.events(ingress) if each.get("type") == "Warning"][:_EVENTS_MAX]:
+        reader.note(f"Ingress {key_of(ingress)} has the event {event.get('reason')}: {event.get('message')}")
+
+
+def _read_wildcards(ingress: Object) -> Object:
+    """The controllers of AWS, Azure and GKE write a prefix as `/path/*`."""
+    ingress = copy.deepcopy(ingress)
+    for rule in ingress["spec"].get("rules") or ():
+        for each in (rule.get("http") or {}).get("paths") or ():
+            if each.get("path", "").endswith("/*"):
+                each.update(path=each["path"].removesuffix("*"), pathType="Prefix")
+    return ingress
+
+
+def _find_undecided(request: HttpRequest, foreign: Sequence[Object], matches: Sequence[Rule]) -> Object | None:
+    """An Ingress of another controller for this host, with a path or an action that the API does not define."""
+    for ingress in map(_read_wildcards, foreign):
+        own = [rule for rule in matches if rule.owner == key_of(ingress)]
+        rules = (
+            each for each in ingress["spec"].get("rules") or () if fnmatchcase(request.host, each.get("host") or "*")
+        )
+        paths = (path for each in rules for path in (each.get("http") or {}).get("paths") or ())
+        is_open = any(
+            each["pathType"] == "ImplementationSpecific" and each.get("path") != request.path for each in paths
+        )
+        has_action = any(rule.backend and rule.backend.port == "use-annotation" for rule in own)
+        is_served = ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress")
+        if is_served and (has_action or (is_open and (own or not matches))):
+            return ingress
+    return None
 
 
 async def _certificate_hops(reader: Reader, request: HttpRequest, ingress: Object) -> list[Hop]:
@@ -136,6 +176,12 @@ def _conditions(request: HttpRequest, rule: Rule) -> list[str]:
         notes.append(f"the Ingress also checks for {' and '.join(needed)}")
     if request.scheme == "http" and (settings.force_https_redirect or (settings.https_redirect and rule.has_tls)):
         notes.append("the Ingress first redirects HTTP to HTTPS")
+    if (
+        rule.written.strip("/")
+        and rule.backend
+        and not (rule.fallback or settings.rewrite_target or settings.redirects)
+    ):
+        notes.append(f"the rule does not strip {rule.written}, so the pod receives the path {request.path}")
     if rule.canary is not None:
         notes.append(f"the canary Ingress {rule.canary.owner} takes some of the requests")
     return notes

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from kajitori.api.errors import NotFound
+from kajitori.api.errors import NotFound, ServiceUnavailable
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting, name_of, namespace_of
 from kajitori.api.resource import Resource
@@ -29,6 +29,8 @@ async def resource_named(view: View, word: str) -> Resource:
     """Raises WhyError."""
     if resource := named(word, (core.POD, core.SERVICE, *WORKLOADS)) or named(word, await view.kinds()):
         return resource
+    if failed := await view.undiscovered():
+        raise ServiceUnavailable(f"the kind {word!r} was not found, but {listed(failed)} could not be read")
     raise WhyError(f"the server has no kind {word!r}: see `kubectl api-resources`")
 
 
@@ -47,12 +49,19 @@ async def explain_object(view: View, kind: str, name: str, namespace: str) -> Ex
         found.decision = await decision_of(obj, view)
     if is_a(obj, core.NAMESPACE) and not is_deleting(obj):
         view.notes = found.notes
-        found.children = [each for each in await examine_all(view, name) if not each.ok]
+        found.children = [
+            each for each in await examine_all(view, name) if each.root_causes() or each.state == "unknown"
+        ]
         states: list[State] = [found.state, "unknown" if view.has_gaps else "healthy"]
         found.state = max(states + [each.state for each in found.children], key=STATES.index)
         found.ok = found.state == "healthy"
         found.summary = found.summary if found.ok else "has objects that are not known to be healthy"
     await add_changes([found], view)
+    found.notes += [each for each in view.failures if all(each not in one.notes for one in found.walk())]
+    if view.failures and found.state in ("healthy", "progressing"):
+        found.ok = False
+        found.state = "unknown"
+        found.summary += ", but its state is unknown, because a read failed"
     return found
 
 

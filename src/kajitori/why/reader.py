@@ -16,6 +16,10 @@ from kajitori.why.masking import hide_credentials
 _PAGE = 500
 
 
+class NotInDump(Forbidden):
+    """A dump lacks these objects. As without a permission, they may well exist."""
+
+
 class Reader:
     """`notes` receives a line for everything that could not be read."""
 
@@ -42,8 +46,8 @@ class Reader:
         """None without the permission. Raises NotFound."""
         try:
             return await self.client.get(resource, name, namespace)
-        except Forbidden:
-            self.note(f"{resource.plural} were not checked: this needs the permission to get {resource.plural}")
+        except Forbidden as error:
+            self.note(describe_denial(resource, "get", error))
             return None
 
     async def all(self, resource: Resource, namespace: str, labels: str = "", fields: str = "") -> list[Object]:
@@ -74,8 +78,8 @@ class Reader:
                 found += page.items
                 if not (token := page.continue_token):
                     return found
-        except Forbidden:
-            self.note(f"{resource.plural} were not checked: this needs the permission to list {resource.plural}")
+        except Forbidden as error:
+            self.note(describe_denial(resource, "list", error))
             return None
 
     async def events(self, obj: Object) -> list[Object]:
@@ -102,6 +106,11 @@ class Reader:
         if code >= 300:
             raise StatusError.from_status(response)
         return response
+
+
+def describe_denial(resource: Resource, verb: str, error: Forbidden) -> str:
+    reason = error.message if isinstance(error, NotInDump) else f"this needs the permission to {verb} {resource.plural}"
+    return f"{resource.plural} were not checked: {reason}"
 
 
 def without_scheduler(error: StatusError) -> str:

@@ -99,7 +99,8 @@ def template_of(obj: Object) -> Object:
     if is_a(obj, core.POD):
         return obj
     spec: Object = obj["spec"]["jobTemplate"]["spec"] if is_a(obj, batch.CRON_JOB) else obj["spec"]
-    return spec.get("template") or {"metadata": {}, "spec": {"containers": []}}
+    template: Object = spec.get("template") or {"spec": {"containers": []}}
+    return template if "metadata" in template else {"metadata": {}, **template}
 
 
 async def edit_pods(view: View, obj: Object, edit: Edit) -> list[Command]:

@@ -4,15 +4,20 @@ from collections.abc import Hashable
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, controller_of, is_deleting, uid_of
+from kajitori.api.kinds import core, discovery, networking
+from kajitori.api.meta import Object, controller_of, is_deleting, name_of, uid_of
+from kajitori.api.objects.pods import is_ready, is_terminal
 from kajitori.why.changes import add_changes
 from kajitori.why.examination import Examination
 from kajitori.why.explanation import STATES, Cause, Explanation, Ref, State, WhyError
+from kajitori.why.facts.containers import containers
+from kajitori.why.facts.controllers import is_platform
+from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.status import state_since
-from kajitori.why.kinds import WORKLOADS, workload_kind
-from kajitori.why.view import Unreadable, View
+from kajitori.why.filters import Criteria, Matcher
+from kajitori.why.kinds import WORKLOADS, is_a, workload_kind
+from kajitori.why.view import Unreadable, View, read_each
 
 _SKIPPED = frozenset(
     {"Event", "Lease", "Endpoints", "EndpointSlice", "ControllerRevision", "ComponentStatus", "IPAddress", "PodMetrics"}
@@ -46,6 +51,9 @@ class Scan:
     progressing: list[Group]
     notes: list[str]
     is_complete: bool
+    ignored: list[Group] = field(default_factory=list)
+    failures: list[str] = field(default_factory=list)
+    """The reads that failed for another reason than a permission."""
 
     @property
     def ok(self) -> bool:
@@ -67,17 +75,24 @@ class Scan:
 
     def document(self) -> Object:
         groups = {name: [each.document() for each in getattr(self, name)] for name in ("findings", "progressing")}
-        return {"namespace": self.namespace, "ok": self.ok, "state": self.state, **groups, "notes": self.notes}
+        rest = {"ignored": len(self.ignored), "failures": self.failures, "notes": self.notes}
+        return {"namespace": self.namespace, "ok": self.ok, "state": self.state, **groups, **rest}
 
 
-async def scan(view: View, namespace: str = "") -> Scan:
-    """Raises WhyError, StatusError and Disconnected."""
+async def scan(view: View, namespace: str = "", select: Criteria | None = None, ignore: Criteria | None = None) -> Scan:
+    """A finding must meet all sorts of criteria in `select`, and none in `ignore`.
+
+    Raises BadArguments, WhyError, StatusError and Disconnected."""
     with suppress(Unreadable):
         if namespace and await view.get(core.NAMESPACE, namespace) is None:
             raise WhyError(f"the namespace {namespace!r} does not exist: see `kubectl get namespaces`")
+    selecting = Matcher(select or Criteria(), await view.kinds())
+    ignoring = Matcher(ignore or Criteria(), await view.kinds())
     found = await examine_all(view, namespace)
     await add_changes(found, view)
-    groups, is_complete = dict[Hashable, Group](), not view.has_gaps
+    groups: dict[Hashable, Group] = {}
+    left_out: dict[Hashable, Group] = {}
+    is_complete = not view.has_gaps and not view.failures
     for top in found:
         causes = top.root_causes()
         is_complete &= top.state != "unknown" or any(each.state == "unknown" for each in causes)
@@ -85,32 +100,64 @@ async def scan(view: View, namespace: str = "") -> Scan:
             for note in each.notes:
                 view.note(note)
             for cause in (cause for cause in each.causes if cause in causes and (cause.fix or not cause.is_symptom)):
-                group = groups.setdefault((cause.check, cause.case, cause.root, cause.fix, cause.state), Group(cause))
+                objects = [*top.objects, *each.objects]
+                is_kept = all(selecting.match(cause, objects)) and not any(ignoring.match(cause, objects))
+                key = (cause.check, cause.case, cause.root, cause.fix, cause.state)
+                group = (groups if is_kept else left_out).setdefault(key, Group(cause))
                 group.affected[str(Ref("", top.kind, top.namespace, top.name))] = None
                 group.pods |= {(each.namespace, each.name): each.similar + 1} if each.kind == "Pod" else {}
     ordered = sorted(groups.values(), key=lambda e: (e.cause.state != "broken", -len(e.affected), str(e.cause.root)))
     findings = [each for each in ordered if each.cause.state != "progressing"]
     progressing = [each for each in ordered if each.cause.state == "progressing"]
-    return Scan(namespace, findings, progressing, view.notes, is_complete)
+    ignored = [each for key, each in left_out.items() if key not in groups and each.cause.state != "progressing"]
+    notes = [each for each in view.notes if each not in view.failures]
+    return Scan(namespace, findings, progressing, notes, is_complete, ignored, view.failures)
 
 
 async def examine_all(view: View, namespace: str) -> list[Explanation]:
     """Explains the objects that no examined workload controls."""
     view.is_scan = True
-    objects, denied = list[Object](), []
-    for resource in await view.kinds():
-        if "list" in resource.verbs and resource.kind not in _SKIPPED and (resource.namespaced or not namespace):
-            try:
-                objects += await view.all(resource, namespace)
-            except Unreadable:
-                denied.append(resource.plural)
-                view.has_gaps |= any(each.qualified_name == resource.qualified_name for each in _ESSENTIAL)
-    if denied:
-        view.note(f"these kinds could not be listed, and were not checked: {listed(denied)}")
-    await view.some(core.NODE)
-    workloads, examination = {uid_of(each) for each in objects if workload_kind(each)}, Examination(view)
+    objects = await _list_objects(view, namespace)
+    await _read_logs(view, namespace)
+    workloads = {uid_of(each) for each in objects if workload_kind(each)}
     tops = (e for e in objects if (controller_of(e) or {}).get("uid") not in workloads or _is_overdue(e, view.now_s))
-    return [await examination.explain(each) for each in tops if uid_of(each)]
+    examination = Examination(view)
+    return [await examination.explain(each) for each in tops if uid_of(each) and not _is_record(each)]
+
+
+async def _list_objects(view: View, namespace: str) -> list[Object]:
+    for name, reason in (await view.undiscovered()).items():
+        view.record_failure(f"the kinds of {name} could not be read: {reason}")
+    listable = (each for each in await view.kinds() if "list" in each.verbs and each.kind not in _SKIPPED)
+    kinds = {each.qualified_name: each for each in listable if each.namespaced or not namespace}
+    supporting = {each.qualified_name: each for each in (core.NODE, discovery.ENDPOINT_SLICE)}
+    await read_each((supporting | kinds).values(), lambda each: view.some(each, namespace))
+    objects: list[Object] = []
+    unlisted = []
+    for name, resource in kinds.items():
+        try:
+            objects += await view.all(resource, namespace)
+        except Unreadable as error:
+            if any(each.qualified_name == name for each in _ESSENTIAL):
+                view.note_gap(error)
+            elif str(error) not in view.failures:
+                unlisted.append(resource.plural)
+    if unlisted:
+        view.note(f"these kinds could not be listed, and were not checked: {listed(unlisted)}")
+    return objects
+
+
+async def _read_logs(view: View, namespace: str) -> None:
+    """Those of the first ready pod of each owner, which the checks would read one after the other."""
+    ready = sorted(filter(is_ready, await view.some(core.POD, namespace)), key=name_of, reverse=True)
+    first = {(controller_of(each) or {}).get("uid") or uid_of(each): each for each in ready}
+    await read_each((each for pod in first.values() for each in containers(pod)), lambda each: log_of(each, view))
+
+
+def _is_record(obj: Object) -> bool:
+    """An operator of the platform keeps the pods of its earlier attempts, and reports the result itself."""
+    is_kept = obj["metadata"].get("ownerReferences") and not controller_of(obj)
+    return bool(is_a(obj, core.POD) and is_kept and is_terminal(obj) and is_platform(obj))
 
 
 def _is_overdue(obj: Object, now_s: float) -> bool:

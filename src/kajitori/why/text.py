@@ -43,6 +43,9 @@ def render_scan(scan: "Scan", language: str = "en") -> str:
 
 def _scan_lines(scan: "Scan", language: str) -> Iterator[str]:
     yield translate_sentence(scan.summary, language)
+    yield from (label_line("Unknown", each, language) for each in scan.failures[:_NOTES_MAX])
+    if scan.ignored:
+        yield f"{len(scan.ignored)} ignored."
     for group in scan.findings[:_GROUPS_MAX]:
         pods = sum(group.pods.values())
         affected = listed(group.affected) + (f" ({pods} pod{'s' if pods > 1 else ''})" if pods else "")

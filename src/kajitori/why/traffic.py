@@ -93,4 +93,5 @@ async def _with_causes(chain: Chain, view: View) -> Chain:
                 state: State = "unknown" if cause.state == "unknown" else "broken"
                 chain.hops.append(Hop(*cause.root[1:], state, cause.reason, cause.message))
         chain.causes += [e for e in causes if (e.state == "broken" or not chain.ok) and e not in chain.causes]
+    chain.hops += [Hop("API server", "", "", "unknown", "ReadFailed", each) for each in view.failures]
     return chain

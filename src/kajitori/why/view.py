@@ -1,5 +1,6 @@
 """The read-only view of a cluster that all checks share. It reads with the user's permissions, and nothing twice."""
 
+import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -10,19 +11,21 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_set
-from kajitori.client.discovery import served_kinds
-from kajitori.client.interface import Client
+from kajitori.client.discovery import Discovery, discover
+from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.why.exec_stream import Upgrade
 from kajitori.why.kinds import WORKLOADS
 from kajitori.why.masking import hide_credentials
-from kajitori.why.reader import Reader, last_seen
+from kajitori.why.reader import Reader, describe_denial, last_seen
 
 T = TypeVar("T")
 _PAGE = 2000
 _SLOW_READS_S = 60.0
 """After this time, nothing with an allowance is read any more."""
 _OWNERS_MAX = 4
+_AT_ONCE = 8
+"""The most reads that are in flight."""
 
 
 class Unreadable(Exception):
@@ -33,7 +36,7 @@ class View:
     """Without `upgrade`, no command is run in a container. `kubectl` are the first words of the commands in fixes.
 
     `notes` receives what was not checked, and `has_gaps` says that a check needed it. Both belong to the object that
-    is being examined."""
+    is being examined. `failures` has the reads of the whole run that failed for another reason than a permission."""
 
     def __init__(
         self,
@@ -47,6 +50,7 @@ class View:
         self.is_scan = False
         self.notes: list[str] = []
         self.has_gaps = False
+        self.failures: list[str] = []
         self._began_s = self.clock.monotonic()
         self._results: dict[Hashable, Any] = {}
         self._lists: dict[tuple[str, str], list[Object]] = {}
@@ -56,6 +60,16 @@ class View:
     def note(self, text: str) -> None:
         if (text := hide_credentials(text)) not in self.notes:
             self.notes.append(text)
+
+    def note_gap(self, error: Unreadable) -> None:
+        self.note(str(error))
+        self.has_gaps = True
+
+    def record_failure(self, message: str) -> Unreadable:
+        """The result of the run is then not clean, even if a check can do without this read."""
+        if (message := hide_credentials(message)) not in self.failures:
+            self.failures.append(message)
+        return Unreadable(message)
 
     async def once(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
         """Remembers the result, also if it is Unreadable."""
@@ -75,7 +89,19 @@ class View:
             raise Unreadable(f"not all {what} were read (at most {most}, within a minute): name an object or use -n")
 
     async def kinds(self) -> Sequence[Resource]:
-        return await self.once("kinds", lambda: served_kinds(self.client))
+        async def read() -> Sequence[Resource]:
+            return (await self._discover()).preferred()
+
+        return await self.once("kinds", read)
+
+    async def undiscovered(self) -> Mapping[str, str]:
+        """The API versions whose kinds are unknown, with the reasons. The metrics APIs have nothing to examine."""
+        return {
+            name: reason for name, reason in (await self._discover()).failed.items() if "metrics.k8s.io/" not in name
+        }
+
+    async def _discover(self) -> Discovery:
+        return await self.once("discovery", lambda: discover(self.client))
 
     async def cluster_domain(self) -> str:
         return await self.once("domain", Reader(self.client, []).cluster_domain)
@@ -97,8 +123,8 @@ class View:
                 return await self.client.get(resource, name, namespace) if name and "/" not in name else None
             except NotFound:
                 return None
-            except StatusError as error:
-                raise _unreadable(resource, "get", error) from None
+            except (StatusError, Disconnected) as error:
+                raise self._unreadable(resource, "get", error) from None
 
         return await self.once((resource.qualified_name, namespace, name), read)
 
@@ -180,8 +206,7 @@ class View:
         try:
             by_uid = await self._warnings(namespace_of(obj))
         except Unreadable as error:
-            self.note(str(error))
-            self.has_gaps = True
+            self.note_gap(error)
             return []
         # A kubelet gives the name of its node as the uid.
         return by_uid.get(uid_of(obj)) or (by_uid.get(name_of(obj), []) if obj["kind"] == "Node" else [])
@@ -216,19 +241,32 @@ class View:
                     return found
         except (NotFound, MethodNotAllowed):
             return []
-        except StatusError as error:
-            raise _unreadable(resource, "list", error) from None
+        except (StatusError, Disconnected) as error:
+            raise self._unreadable(resource, "list", error) from None
+
+    def _unreadable(self, resource: Resource, verb: str, error: Exception) -> Exception:
+        if isinstance(error, Unauthorized):
+            return error
+        if isinstance(error, Forbidden):
+            return Unreadable(describe_denial(resource, verb, error))
+        return self.record_failure(f"{resource.plural} could not be read: {error}")
+
+
+async def read_each(items: Iterable[T], read: Callable[[T], Awaitable[object]]) -> None:
+    """Overlaps reads whose results a view remembers, within a limit that is polite to a production server."""
+    remaining = iter(items)
+
+    async def work() -> None:
+        for each in remaining:
+            await read(each)
+
+    for result in await asyncio.gather(*(work() for _ in range(_AT_ONCE)), return_exceptions=True):
+        if result is not None:
+            raise result
 
 
 def selected(objects: Iterable[Object], selector: LabelSelector) -> list[Object]:
     return [each for each in objects if selector.matches(labels_of(each))]
-
-
-def _unreadable(resource: Resource, verb: str, error: StatusError) -> Exception:
-    if isinstance(error, Unauthorized):
-        return error
-    why = f"this needs the permission to {verb} {resource.plural}" if isinstance(error, Forbidden) else error.message
-    return Unreadable(f"{resource.plural} were not checked: {why}")
 
 
 def _by_name(obj: Object) -> Iterable[Hashable]:

@@ -171,6 +171,7 @@ CASES = [
         "dependency-policy/blocked",
         "only-shop",
         [doc("NetworkPolicy", "local", "spec: {podSelector: {}, ingress: [{from: [{podSelector: {}}]}]}")],
+        in_scan=False,
     ),
     Case(
         "shadowed-variable",

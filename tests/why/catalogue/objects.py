@@ -369,6 +369,7 @@ _SCHEDULING = [
         "role=edge",
         ["label node simulated-1 role=edge"],
         "ds/web",
+        in_scan=False,
     ),
 ]
 _ADMISSION = [
@@ -665,6 +666,7 @@ _TRAFFIC = [
         "zero",
         ["scale deployment/web --replicas=1"],
         ask="svc/web",
+        in_scan=False,
     ),
     Case(
         "pods-in-another-namespace",
@@ -699,6 +701,7 @@ _TRAFFIC = [
         "Local",
         [service(spec="internalTrafficPolicy: Cluster")],
         ask="svc/web",
+        in_scan=False,
     ),
     Case(
         "default-deny",
@@ -804,6 +807,7 @@ _OTHERS = [
         "kube-public",
         [binding("kind: ServiceAccount, name: runner")],
         ask="sa/runner",
+        in_scan=False,
     ),
     Case(
         "account-as-a-user",
@@ -821,6 +825,7 @@ _OTHERS = [
         "reader",
         [READER],
         "rolebinding/reads",
+        in_scan=False,
     ),
     Case(
         "operator-without-a-verb",

@@ -9,7 +9,7 @@ from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers, port_number
 from kajitori.why.facts.logs import log_of
-from kajitori.why.facts.services import AUXILIARY_PORT, pods_of
+from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of
 from kajitori.why.facts.sockets import sockets_of
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.gate.risks import Risk
@@ -35,6 +35,8 @@ _LEADS = "port {port} leads to port {target}, but the log of {workload} says tha
     loopback=Text("NotListening", _LEADS + "only on loopback", "make the application listen on 0.0.0.0"),
 )
 async def find(service: Object, view: View) -> Findings:
+    if view.is_scan and may_be_unused(service):
+        return
     ports, pod = service["spec"].get("ports") or [], next(filter(is_healthy, await pods_of(service, view)), None)
     if pod is None or len(ports) != 1 or len(pod["spec"]["containers"]) != 1 or await sockets_of(pod, view):
         return

@@ -70,6 +70,8 @@ async def find(scaler: Object, view: View) -> Findings:
     metrics = (each.get("resource") or {} for each in spec.get("metrics") or ())
     pod = template_of(target)["spec"]
     active, limited = condition_of(scaler, "ScalingActive") or {}, condition_of(scaler, "ScalingLimited") or {}
+    if active.get("reason") == "ScalingDisabled":  # its target is at zero
+        return
     for name in (each["name"] for each in metrics if (each.get("target") or {}).get("type") == "Utilization"):
         # A LimitRange may add what the template lacks.
         if active.get("status") != "True" and (lacking := _without(name, pod)):
@@ -83,13 +85,15 @@ async def find(scaler: Object, view: View) -> Findings:
                 Ref.of(target),
             )
             return
-    if active.get("status") == "False" and active.get("reason") != "ScalingDisabled":
+    if active.get("status") == "False":
         state = state_since(active.get("lastTransitionTime"), view.now_s, 2 * GRACE_S)
         reason = active.get("reason", "")
         case = "no_adapter" if reason.endswith(("PodsMetric", "ObjectMetric", "ExternalMetric")) else "no_metrics"
         yield Finding(case, {"error": active.get("message", "")}, reason=reason, state=state, is_symptom=True)
     elif limited.get("status") == "True" and limited.get("reason") == "TooManyReplicas":
-        yield Finding("limited", {"most": spec["maxReplicas"]})
+        yield Finding(
+            "limited", {"most": spec["maxReplicas"]}, is_latent=spec.get("minReplicas", 1) == spec["maxReplicas"]
+        )
     elif spec.get("minReplicas", 1) == spec["maxReplicas"] and not view.is_scan:
         yield Finding("fixed", {"most": spec["maxReplicas"]}, state="unknown")
 

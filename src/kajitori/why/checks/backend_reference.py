@@ -9,7 +9,16 @@ from kajitori.api.meta import Object, key_of, name_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, listed, similar_object
-from kajitori.why.facts.services import FRONTS, ROUTES, Backend, backends_of, intended_port, port_numbers, port_of
+from kajitori.why.facts.services import (
+    FRONTS,
+    ROUTES,
+    Backend,
+    backends_of,
+    intended_port,
+    may_be_unreachable,
+    port_numbers,
+    port_of,
+)
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import patch
@@ -36,6 +45,8 @@ _ABSENT = "its backend, Service {name}, does not exist in the namespace {namespa
     ),
 )
 async def find(obj: Object, view: View) -> Findings:
+    if view.is_scan and may_be_unreachable(obj):
+        return
     for each in {one[:3]: one for one in backends_of(obj)}.values():
         about = {"name": each.name, "namespace": each.namespace, "port": each.port}
         if (service := await view.get(core.SERVICE, each.name, each.namespace)) is None:

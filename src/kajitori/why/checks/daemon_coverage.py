@@ -15,6 +15,7 @@ from kajitori.why.view import View
 @check(
     "scheduling",
     apps.DAEMON_SET,
+    in_scans=False,
     taint=Text(
         "UntoleratedTaint",
         "it has no pod on {nodes}, because it does not tolerate: {taints}",
@@ -24,8 +25,6 @@ from kajitori.why.view import View
 )
 async def find(workload: Object, view: View) -> Findings:
     has_pods, spec = status_of(workload).get("desiredNumberScheduled"), template_of(workload)["spec"]
-    if view.is_scan and has_pods:  # the taints may be meant to keep it away
-        return
     nodes, taints = list[str](), dict[str, Object]()
     for node in (each for each in await view.some(core.NODE) if matches_affinity(spec, each)):
         found = untolerated(spec, taints_of(node), ("NoSchedule", "NoExecute"))

@@ -57,7 +57,8 @@ _FIX = "grant it with a new role and binding, or correct {binding}"
 async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
         log = await log_of(each, view)
-        matches = {e.group("verb", "resource"): e for e in filter(None, map(DENIAL.search, log.lines))}
+        lines = log.unresolved(DENIAL) if view.is_scan and not each.is_troubled(view.now_s) else log.lines
+        matches = {e.group("verb", "resource"): e for e in filter(None, map(DENIAL.search, lines))}
         for match in list(matches.values())[-_DENIALS_MAX:]:
             if finding := await _of_request(pod, Request.of(match), view):
                 about = {**finding.parameters, "container": each.name}

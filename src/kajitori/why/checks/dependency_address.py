@@ -65,6 +65,7 @@ async def find(pod: Object, view: View) -> Findings:
                 parameters={**about, **found.parameters},
                 evidence=[*each.evidence, *found.evidence],
                 state="broken" if each.is_failing else "unknown",
+                is_latent=not each.is_failing and not _is_stuck(each.container, view.now_s),
             )
 
 
@@ -74,8 +75,9 @@ async def _without_service(address: Address, view: View) -> Finding | None:
         return await _outside(address, view)
     # An address that is only configured may be unused, and a word without a port need not be one.
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
+    unused = f"container {address.container.name} has the address {address.host}, but there is no such Service"
     if not (address.is_failing or (is_address and (_is_stuck(address.container, view.now_s) or not view.is_scan))):
-        view.note(f"container {address.container.name} has the address {address.host}, but there is no such Service")
+        view.note(unused)
         return None
     if (address.namespace, name) == (own, address.container.pod["spec"].get("subdomain")):
         return _without_headless_service(address)
@@ -90,6 +92,9 @@ async def _without_service(address: Address, view: View) -> Finding | None:
         return await _renamed("misspelled", address, address.host.replace(name, name_of(similar), 1), view)
     if address.host == name and (peer := await view.get(core.POD, name, own)) and peer["spec"].get("subdomain"):
         return await _renamed("pod", address, f"{name}.{peer['spec']['subdomain']}", view)
+    if not address.is_failing and not _is_stuck(address.container, view.now_s):
+        view.note(unused)
+        return None
     names = listed(map(name_of, services))
     evidence = [Evidence(f"Services in {address.namespace}", names)]
     return Finding("absent", evidence=evidence, root=Ref.to(core.SERVICE, name, address.namespace))

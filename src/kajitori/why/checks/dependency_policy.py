@@ -1,6 +1,7 @@
 """A NetworkPolicy blocks a container from a Service that it is configured to use, or from DNS."""
 
 import json
+import re
 from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
@@ -12,11 +13,14 @@ from kajitori.why.connections import connection_hops
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.containers import port_number
+from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.services import intended_port, pods_of, port_of, selector_of
 from kajitori.why.facts.status import is_healthy, status_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End
 from kajitori.why.view import Unreadable, View
+
+_DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
 
 
 @check(
@@ -27,6 +31,11 @@ from kajitori.why.view import Unreadable, View
         "container {container} cannot reach {host}: {verdict}",
         "allow this traffic with a further policy",
         risk=Risk.PROTECTION,
+    ),
+    other_plugin=Text(
+        "OtherPolicies",
+        "container {container} cannot reach {host}, on which these may decide: {policies}",
+        "ask the network plugin for its verdict",
     ),
     dns=Text(
         "Isolated",
@@ -43,7 +52,13 @@ from kajitori.why.view import Unreadable, View
 )
 async def find(pod: Object, view: View) -> Findings:
     addresses, ip, namespace = await addresses_of(pod, view), status_of(pod).get("podIP"), namespace_of(pod)
+    addresses = [e for e in addresses if e.is_failing or e.container.is_troubled(view.now_s) or not view.is_scan]
     if not addresses or not ip:
+        return
+    if others := await find_other_policies(view, namespace, *(each.namespace for each in addresses if each.service)):
+        for each in (one for one in addresses if one.is_failing and _DROPPED.search(str(one.evidence))):
+            about = {"container": each.container.name, "host": each.host, "policies": others}
+            yield Finding("other_plugin", about, each.evidence, state="unknown")
         return
     policies = {namespace: await view.all(networking.NETWORK_POLICY, namespace)}
     own = [

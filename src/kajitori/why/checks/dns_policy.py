@@ -3,6 +3,7 @@
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import State
 from kajitori.why.facts.addresses import addresses_of
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
@@ -22,9 +23,11 @@ async def find(pod: Object, view: View) -> Findings:
     right = "ClusterFirstWithHostNet" if pod["spec"].get("hostNetwork") else "ClusterFirst"
     if own in (right, "ClusterFirstWithHostNet"):
         return
-    for each in await addresses_of(pod, view):
+    for each in sorted(await addresses_of(pod, view), key=lambda one: not one.is_failing):
         if each.service and (own != "None" or each.is_failing):
+            state: State = "broken" if each.is_failing else "unknown"
             commands = await edit_pods(view, pod, lambda spec: spec.update(dnsPolicy=right))
+            is_latent = not each.is_failing and not each.container.is_troubled(view.now_s)
             about = {"container": each.container.name, "host": each.host, "policy": own, "right": right}
-            yield Finding("outside", about, each.evidence, commands)
+            yield Finding("outside", about, each.evidence, commands, state=state, is_latent=is_latent)
             return

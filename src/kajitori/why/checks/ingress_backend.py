@@ -6,6 +6,7 @@ from kajitori.api.objects.ingresses import NGINX_PREFIX, class_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
+from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.services import backends_of, pods_of, port_of
 from kajitori.why.ingress_routes import USUAL_CLASSES
 from kajitori.why.view import View, selected
@@ -44,7 +45,8 @@ async def find(ingress: Object, view: View) -> Findings:
         peers = [peer for one in own for rule in one["spec"].get("ingress") or () for peer in rule.get("from") or [{}]]
         # A pod always accepts traffic from its own node, where the built-in proxy runs.
         is_local = is_built_in and peers and len(await view.some(core.NODE)) < 2
-        if peers and not is_local and all(peer.keys() == {"podSelector"} for peer in peers):
+        is_closed = peers and not is_local and all(peer.keys() == {"podSelector"} for peer in peers)
+        if is_closed and not await find_other_policies(view, namespace):
             yield Finding(
                 "policy", {"name": each.name, "policy": name_of(own[0])}, root=Ref.of(own[0]), state="unknown"
             )

@@ -7,6 +7,7 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.certificates import certificate_problem
+from kajitori.why.facts.controllers import routes_like_nginx
 from kajitori.why.facts.names import elsewhere, listed, similar_object
 from kajitori.why.repairs import patch
 from kajitori.why.view import Unreadable, View
@@ -41,6 +42,8 @@ from kajitori.why.view import Unreadable, View
 )
 async def find(ingress: Object, view: View) -> Findings:
     namespace = namespace_of(ingress)
+    # Other controllers may take the certificate from a cloud service or from their own namespace.
+    is_read_here = routes_like_nginx(ingress, await view.some(networking.INGRESS_CLASS))
     for index, entry in enumerate(ingress["spec"].get("tls") or ()):
         name, hosts = entry.get("secretName"), entry.get("hosts") or ()
         try:
@@ -52,6 +55,7 @@ async def find(ingress: Object, view: View) -> Findings:
             continue
         if problem:
             (case, detail), commands = problem, []
+            is_certain = is_read_here or case != "absent"
             if case == "absent" and (similar := await similar_object(view, core.SECRET, name, namespace)):
                 case, detail = "misspelled", name_of(similar)
                 commands = patch(ingress, partial(_rename, index, detail))
@@ -62,6 +66,8 @@ async def find(ingress: Object, view: View) -> Findings:
                 {"name": name, "hosts": listed(hosts), "detail": detail},
                 commands=commands,
                 root=Ref.to(core.SECRET, name, namespace),
+                state="broken" if is_certain else "unknown",
+                is_latent=not is_certain,
             )
 
 

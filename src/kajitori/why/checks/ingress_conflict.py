@@ -6,6 +6,7 @@ from kajitori.api.kinds import networking
 from kajitori.api.meta import Object, annotations_of, key_of, namespace_of, uid_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX, class_of
 from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.facts.controllers import routes_like_nginx
 from kajitori.why.view import View
 
 
@@ -24,6 +25,8 @@ from kajitori.why.view import View
     ),
 )
 async def find(ingress: Object, view: View) -> Findings:
+    if not routes_like_nginx(ingress, await view.some(networking.INGRESS_CLASS)):
+        return
     by_rule = await view.index(
         networking.INGRESS, "" if await view.some(networking.INGRESS) else namespace_of(ingress), _main_rules
     )

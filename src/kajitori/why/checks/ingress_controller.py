@@ -13,7 +13,7 @@ from kajitori.network.ingress.ingress_rules import read_ingress, route
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import State
 from kajitori.why.facts.names import closest, listed
-from kajitori.why.facts.status import GRACE_S, age_s, last_written, status_of
+from kajitori.why.facts.status import GRACE_S, age_s, last_written, quoted, status_of
 from kajitori.why.ingress_routes import USUAL_CLASSES, with_unread_ca
 from kajitori.why.reader import last_seen
 from kajitori.why.repairs import patch
@@ -36,6 +36,7 @@ _UNMEANT = re.compile(r"""ignored: (it is unknown|['"])""")
         "it has no address, so the controller of its class {name} may not serve it",
         "check that controller and its Service",
     ),
+    reported=Text("", "it has no address, and its controller reports: {error}", "correct what the event reports"),
     closed=Text("Closed", "it responds with 503: {error}", "fix or remove the annotation"),
     ignored=Text("", "{error}", "correct or remove it"),
     no_source=Text(
@@ -58,9 +59,13 @@ async def find(ingress: Object, view: View) -> Findings:
             yield finding
     elif has_address:
         return
-    elif name in names:
-        is_new = age_s(ingress, view.now_s) < GRACE_S
-        yield Finding("no_address", {"name": name}, state="progressing" if is_new else "unknown")
+    elif events := [each for each in await view.warnings(ingress) if each.get("reason") != "IngressClassMissing"]:
+        yield Finding("reported", {"error": events[0].get("message", "")}, reason=events[0].get("reason", ""))
+    elif name in names or ingress["metadata"].get("finalizers") or name.startswith("gce"):
+        # GKE has no IngressClass, and some controllers publish no address.
+        state: State = "progressing" if age_s(ingress, view.now_s) < GRACE_S else "unknown"
+        evidence = [quoted(each) for each in (await view.events(ingress))[:1]]
+        yield Finding("no_address", {"name": name or "none"}, evidence, state=state, is_latent=True)
     else:
         meant = closest(name, names) or (names[0] if len(names) == 1 else "")
         commands = patch(ingress, partial(_set_class, meant)) if meant else []

@@ -8,6 +8,7 @@ from kajitori.api.kinds import networking
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX
 from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.facts.controllers import routes_like_nginx
 from kajitori.why.facts.names import closest
 from kajitori.why.repairs import patch
 from kajitori.why.view import View
@@ -32,7 +33,9 @@ from kajitori.why.view import View
         "use the same host in both",
     ),
 )
-async def find(ingress: Object, _view: View) -> Findings:
+async def find(ingress: Object, view: View) -> Findings:
+    if not routes_like_nginx(ingress, await view.some(networking.INGRESS_CLASS)):
+        return
     annotations, spec = annotations_of(ingress), ingress["spec"]
     target = annotations.get(f"{NGINX_PREFIX}rewrite-target", "")
     is_regex = target or annotations.get(f"{NGINX_PREFIX}use-regex") == "true"

@@ -17,6 +17,8 @@ from kajitori.why.gate.risks import Risk
 from kajitori.why.view import View
 
 _LOOPBACK = re.compile(r"(?:localhost|127\.0\.0\.1|\[?::1\]?)(?![\w.])(?:(?::| |.{1,80}?\bport\W{1,2})(\d{2,5})\b)?")
+_SOCKET = re.compile(r"\.s\.PGSQL\.(\d+)")
+"""Without a host, libpq connects to this socket."""
 _PRIVATE = re.compile(r"\b(?:10\.\d+|172\.(?:1[6-9]|2\d|3[01])|192\.168)\.\d+\.\d+\b")
 _LISTENING = re.compile(r"(?i)bind|listen")
 
@@ -45,6 +47,8 @@ async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
         if not (failure := await failure_of(each, view)) or failure.known != "connection":
             continue
+        line = re.sub(r'(client|server|host): "?[\w.:]+"?(,|$)', "", failure.line)  # nginx also names its own end
+        failure = failure._replace(line=_SOCKET.sub(r"localhost:\1", line))
         if found := await (_loopback if _LOOPBACK.search(failure.line) else _fixed)(each, failure, view):
             yield found
 

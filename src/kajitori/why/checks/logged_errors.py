@@ -7,6 +7,7 @@ from kajitori.why.facts.addresses import addresses_of
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.credentials import mask_for
 from kajitori.why.facts.errors import KNOWN_ERRORS, failure_of
+from kajitori.why.facts.log_text import REPEATED
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.rbac import DENIAL
 from kajitori.why.facts.status import state_since
@@ -16,7 +17,6 @@ _KNOWN = {
     name: Text("LoggedErrors", f"container {{container}} runs, but logs that {each.cause}: {{gist}}", each.fix)
     for name, each in KNOWN_ERRORS.items()
 }
-_REPEATED = 3
 
 
 @check(
@@ -34,7 +34,7 @@ async def find(pod: Object, view: View) -> Findings:
         is_connection = failure.known == "connection"
         if not is_ready and (is_connection or not failure.known):  # its probe's finding quotes the log
             continue
-        if is_connection and sum(1 for line in log.lines if NETWORK_ERROR.search(line)) < _REPEATED:
+        if is_connection and sum(1 for line in log.lines if NETWORK_ERROR.search(line)) < REPEATED:
             addresses = await addresses_of(pod, view)
             if any(one.service and one.is_failing for one in addresses):
                 # That Service is examined, and the error may be from before its repair.

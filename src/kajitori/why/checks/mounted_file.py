@@ -6,6 +6,7 @@ from functools import partial
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import State
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in
@@ -56,7 +57,9 @@ async def find(pod: Object, view: View) -> Findings:
         for path in paths_in(line) if not found and _MISSING.search(line) else ():
             found = found or [one for one in [await _of_path(each, path, view)] if one]
         for one in found:
-            yield Finding(one.case, {"container": each.name, **one.parameters}, evidence, one.commands)
+            state: State = "broken" if failure or each.is_troubled(view.now_s) else "unknown"
+            about = {"container": each.name, **one.parameters}
+            yield Finding(one.case, about, evidence, one.commands, state=state, is_latent=state != "broken")
 
 
 async def _of_mount(container: Container, mount: Mount, line: str, view: View) -> Finding | None:

@@ -27,6 +27,7 @@ _ERRORS = {
     "bundle": "ClusterTrustBundle",
     "certificate": "credential bundle is not issued|PodCertificateRequest",
     "remote": r"mount\.(nfs|cifs)|bad option",
+    "cgroup": "(?i)cgroup",
     "runtime": "no runtime for|RuntimeHandler",
     "addresses": "no IP addresses available|failed to (allocate|assign) .{0,20}(IP|address)",
     "plugin": "cni plugin not initialized|NetworkPluginNotReady|no CNI configuration",
@@ -76,6 +77,9 @@ _ERRORS = {
         "", "{error}", "check the server, its export and the mount options, and install the mount helper", "volume"
     ),
     runtime=Text("", "{error}", "configure that handler in the node's runtime, or remove runtimeClassName"),
+    cgroup=Text(
+        "", "{error}", "check the cgroup driver of the node's runtime; a rootless one needs a delegated cgroup"
+    ),
     addresses=Text("", "{error}", "run fewer pods on the node, or enlarge its range of pod addresses", "network"),
     plugin=Text("", "{error}", "install or repair the network plugin on the node", "network"),
     sysctl=Text("", "{error}", "remove that sysctl, or add it to the kubelet's allowedUnsafeSysctls", "config"),

@@ -5,6 +5,7 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
+from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import pods_of
 from kajitori.why.kinds import is_a
@@ -25,6 +26,8 @@ _PEERS = {"ingress": "from", "egress": "to"}
     ),
 )
 async def find(obj: Object, view: View) -> Findings:
+    if await find_other_policies(view, namespace_of(obj)):
+        return
     policies, directions = [obj], list(_PEERS)
     if is_a(obj, core.SERVICE):
         every = await view.some(networking.NETWORK_POLICY, namespace_of(obj))

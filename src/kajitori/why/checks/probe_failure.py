@@ -66,6 +66,11 @@ _ERRORS = {
         _FAILS + ": there is no response within {timeout} s",
         "raise timeoutSeconds, or the CPU limit if the container is throttled",
     ),
+    one_worker=Text(
+        "Unhealthy",
+        _FAILS + ": its only worker cannot respond while it is busy with a request",
+        "add workers or threads, or raise timeoutSeconds",
+    ),
     command=Text("Unhealthy", _FAILS + ": {error}", "use a command and files that exist in the container"),
     other=Text(
         "Unhealthy",
@@ -167,6 +172,8 @@ async def _check_port(probe: _Probe, view: View) -> Finding | None:
 async def _read_error(probe: _Probe, view: View) -> Finding:
     case = next((case for case, words in _ERRORS.items() if re.search(words, probe.error)), "other")
     commands = []
+    if case == "timeout" and await _has_one_worker(probe.container, view):
+        return Finding("one_worker", state=probe.state_at(view.now_s))
     if case == "timeout":
         commands = await probe.set_field("timeoutSeconds", 5 * probe.spec.get("timeoutSeconds", 1), view)
     elif case == "scheme":
@@ -177,6 +184,16 @@ async def _read_error(probe: _Probe, view: View) -> Finding:
     is_symptom = case in ("other", "unhealthy") and (probe.is_waiting or not probe.is_killing)
     state = probe.state_at(view.now_s) if is_open else "broken"
     return Finding(case, commands=commands, state=state, is_symptom=is_symptom)
+
+
+async def _has_one_worker(container: Container, view: View) -> bool:
+    """By default, gunicorn serves one request at a time."""
+    if text := "\n".join((await log_of(container, view)).lines).partition("Using worker: ")[2]:
+        return text.startswith("sync") and text.count("Booting worker") - text.count("WORKER TIMEOUT") <= 1
+    command = " ".join(container.words)
+    return bool(re.search(r"gunicorn.* (-w|--workers)[ =]?1\b", command)) and not re.search(
+        "--threads|-k |-class", command
+    )
 
 
 def _remove_hosts(container: Object) -> None:

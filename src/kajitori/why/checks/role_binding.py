@@ -16,6 +16,7 @@ from kajitori.why.view import View
     rbac.ROLE_BINDING,
     rbac.CLUSTER_ROLE_BINDING,
     core.SERVICE_ACCOUNT,
+    in_scans=False,
     no_role=Text(
         "NoRole",
         "{binding} refers to the {kind} {role}, which does not exist",
@@ -47,8 +48,6 @@ from kajitori.why.view import View
 )
 async def find(obj: Object, view: View) -> Findings:
     is_account, bindings = is_a(obj, core.SERVICE_ACCOUNT), [obj]
-    if is_account and view.is_scan:
-        return
     if is_account:
         every = await visible_bindings(view, namespace_of(obj))
         bindings = [e for e in every if any(one["name"] == name_of(obj) for one in e.get("subjects") or ())]
@@ -77,5 +76,5 @@ async def find(obj: Object, view: View) -> Findings:
                     e["name"] == name and e.get("namespace") == others[0] for e in binding["subjects"]
                 ):
                     yield Finding("elsewhere", about | {"actual": others[0]}, root=root)
-                elif not view.is_scan:
+                else:
                     yield Finding("absent", about, root=root)

@@ -64,6 +64,8 @@ async def find(service: Object, view: View) -> Findings:
             "rejected", {"error": events[0].get("message") or "", "advice": ""}, reason=events[0].get("reason") or ""
         )
     elif name := spec.get("loadBalancerClass"):
-        yield Finding("no_class", {"name": name})
+        yield Finding(
+            "no_class", {"name": name}, state=state_since(service["metadata"]["creationTimestamp"], view.now_s)
+        )
     else:
         yield Finding("no_controller", state=state_since(service["metadata"]["creationTimestamp"], view.now_s))

@@ -1,5 +1,7 @@
 """A Service has endpoints, but some requests reach none, or the wrong application."""
 
+import re
+
 from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object, controller_of, name_of, namespace_of
 from kajitori.api.objects.pods import node_name
@@ -8,7 +10,7 @@ from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.services import pods_of, selector_of
+from kajitori.why.facts.services import may_be_unused, pods_of, selector_of
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.view import View
 
@@ -46,7 +48,7 @@ async def find(service: Object, view: View) -> Findings:
                 "name": repr(port.get("name", "")),
                 "names": listed(map(repr, sorted(names))),
             }
-            yield Finding("port_name", about)
+            yield Finding("port_name", about, is_latent=may_be_unused(service))
     if view.is_scan or not (pods := [each for each in await pods_of(service, view) if is_healthy(each)]):
         return  # the other cases may be intended
     owned = list({(controller_of(each) or {}).get("uid") or name_of(each): each for each in pods}.values())
@@ -63,4 +65,4 @@ async def find(service: Object, view: View) -> Findings:
 def _program(pod: Object) -> str:
     """The same for all versions of an application."""
     image = parse_image(pod["spec"]["containers"][0].get("image", ""))
-    return image.repository.rpartition("/")[2] if image else ""
+    return re.sub(r"[-_](v?\d+|canary|stable|blue|green)$", "", image.repository.rpartition("/")[2]) if image else ""

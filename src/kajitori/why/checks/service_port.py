@@ -1,16 +1,17 @@
 """The pods of a Service do not listen on its targetPort. Without their sockets, the check uses their declared ports."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Ref, State
+from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.services import AUXILIARY_PORT, pods_of
+from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of
 from kajitori.why.facts.sockets import sockets_of
 from kajitori.why.facts.status import is_healthy, state_since, status_of
 from kajitori.why.gate.risks import Risk
@@ -59,53 +60,58 @@ async def find(service: Object, view: View) -> Findings:
     pods = {(controller_of(e) or {}).get("uid"): e for e in reversed(await pods_of(service, view)) if is_healthy(e)}
     tops = {Ref.of((await view.owners(pod))[-1]): pod for pod in list(pods.values())[:5]}
     ports = service["spec"].get("ports") or []
-    for workload, pod in tops.items():
-        declared = [port for each in containers_of(pod["spec"]) for port in each.get("ports") or ()]
-        sockets = await sockets_of(pod, view) if ports else None
-        for index, port in enumerate(ports):
-            target, protocol = port.get("targetPort", port["port"]), port.get("protocol", "TCP")
-            number = port_number({"ports": declared}, target, protocol)
-            own = {each["containerPort"] for each in declared if each.get("protocol", "TCP") == protocol}
-            other = next(
-                (e.get("protocol", "TCP") for e in declared if target in (e["containerPort"], e.get("name"))), protocol
-            )
-            is_udp_only = protocol == "UDP" and not _has_tcp_port(ports, target)
-            if is_udp_only and sockets and number in sockets.reachable - sockets.udp:
-                other, own = "TCP", set()
-            is_seen = sockets is not None and protocol == "TCP"
-            actual = set(sockets.reachable) if sockets and is_seen else own
-            about = {
-                "port": port["port"],
-                "target": target,
-                "workload": workload,
-                "protocol": protocol,
-                "other": other,
-                "ports": listed(sorted(actual)),
-            }
-            evidence = [sockets.evidence] if sockets else []
-            if number in actual or (number and not declared and not is_seen and other == protocol):
-                continue
-            if other != protocol and number not in own:
-                yield Finding("protocol", about, evidence, patch(service, partial(_set, index, "protocol", other)))
-            elif sockets and number in sockets.local:
-                yield Finding("loopback", about, evidence, root=workload)
-            else:
-                free = actual - {
-                    port_number({"ports": declared}, each.get("targetPort", each["port"])) for each in ports
-                }
-                commands = (
-                    patch(service, partial(_set, index, "targetPort", min(free))) if len(free) == len(tops) == 1 else []
-                )
-                case = "unnamed" if number is None else "closed" if is_seen else "undeclared"
-                case = "mixed" if len(tops) > 1 and _served_by_another(pod, tops.values(), target, protocol) else case
-                state: State = "unknown" if case == "undeclared" else "broken"
-                if case == "closed" and not actual:  # without a readiness probe, a pod is ready before it listens
-                    state = state_since(status_of(pod).get("startTime"), view.now_s)
-                # A declared port may only be down, and the remaining one may serve something else.
-                is_guess = commands and (
-                    len(ports) > 1 or _is_auxiliary(min(free), declared) or (number in own and len(own) > 1)
-                )
-                yield Finding(case, about, evidence, commands, state=state, risk=Risk.GUESS if is_guess else None)
+    for workload in tops if ports else ():
+        found = [
+            each for index in range(len(ports)) if (each := await _check_port(service, index, workload, tops, view))
+        ]
+        for each in found:
+            # A gateway opens a port only when a route needs it.
+            yield replace(each, is_latent=each.is_latent or len(found) < len(ports) or may_be_unused(service))
+
+
+async def _check_port(
+    service: Object, index: int, workload: Ref, tops: dict[Ref, Object], view: View
+) -> Finding | None:
+    """`tops` has one pod of each workload of the Service."""
+    pod = tops[workload]
+    ports = service["spec"]["ports"]
+    target = ports[index].get("targetPort", ports[index]["port"])
+    protocol = ports[index].get("protocol", "TCP")
+    declared = [port for each in containers_of(pod["spec"]) for port in each.get("ports") or ()]
+    sockets = await sockets_of(pod, view)
+    number = port_number({"ports": declared}, target, protocol)
+    own = {each["containerPort"] for each in declared if each.get("protocol", "TCP") == protocol}
+    other = next(
+        (e.get("protocol", "TCP") for e in declared if target in (e["containerPort"], e.get("name"))), protocol
+    )
+    is_udp_only = protocol == "UDP" and not _has_tcp_port(ports, target)
+    if is_udp_only and sockets and number in sockets.reachable - sockets.udp:
+        other, own = "TCP", set()
+    is_seen = sockets is not None and protocol == "TCP"
+    actual = set(sockets.reachable) if sockets and is_seen else own
+    if number in actual or (number and not declared and not is_seen and other == protocol):
+        return None
+    about = {"port": ports[index]["port"], "target": target, "workload": workload}
+    about |= {"protocol": protocol, "other": other, "ports": listed(sorted(actual))}
+    evidence = [sockets.evidence] if sockets else []
+    if other != protocol and number not in own:
+        return Finding("protocol", about, evidence, patch(service, partial(_set, index, "protocol", other)))
+    if sockets and number in sockets.local:
+        return Finding("loopback", about, evidence, root=workload)
+    if _served_by_another(pod, tops.values(), target, protocol):
+        # Pods without a named port are no endpoints, so they get no requests.
+        return Finding("mixed", about, evidence, is_latent=number is None)
+    main = {each for each in actual if not _is_auxiliary(each, declared)}
+    if number and not is_seen:
+        return Finding("undeclared", about, evidence, state="unknown", is_latent=not main, risk=Risk.UNCONFIRMED)
+    # Without a readiness probe, a pod is ready before it listens.
+    state = state_since(status_of(pod).get("startTime"), view.now_s) if number and not actual else "broken"
+    # One of several declared ports may only be down.
+    is_clear = len(main) == len(ports) == len(tops) == 1 and not {number, *main} <= own
+    commands = patch(service, partial(_set, index, "targetPort", min(main))) if is_clear else []
+    return Finding(
+        "closed" if number else "unnamed", about, evidence, commands, state=state, risk=None if is_clear else Risk.GUESS
+    )
 
 
 def _is_auxiliary(number: int, declared: Iterable[Object]) -> bool:

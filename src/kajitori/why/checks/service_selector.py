@@ -8,7 +8,8 @@ from kajitori.api.meta import Object, controller_of, key_of, labels_of, namespac
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref, State
 from kajitori.why.facts.names import is_respelled_label, listed, pairs
-from kajitori.why.facts.services import likeness, pods_of, ready_endpoints, selector_of
+from kajitori.why.facts.services import likeness, may_be_unused, pods_of, ready_endpoints, selector_of
+from kajitori.why.facts.status import is_idle
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import patch, put, template_of
@@ -16,7 +17,7 @@ from kajitori.why.view import Unreadable, View
 
 _BUILT_IN = (("kube-system", "kube-dns"), ("default", "kubernetes"))
 """Kajitori's nodes respond for kube-dns themselves, and an API server on loopback publishes no endpoint."""
-_SERVERS = (apps.DEPLOYMENT, apps.STATEFUL_SET, apps.DAEMON_SET, batch.JOB)
+_SERVERS = (apps.DEPLOYMENT, apps.STATEFUL_SET, apps.DAEMON_SET, core.REPLICATION_CONTROLLER, batch.JOB, batch.CRON_JOB)
 _NONE = "no pod has the labels {selector}"
 
 
@@ -42,16 +43,20 @@ async def find(service: Object, view: View) -> Findings:
     if not (selector := selector_of(service)):
         needs_none = service["spec"].get("type") == "ExternalName" or key_of(service) in _BUILT_IN
         if not needs_none and not await ready_endpoints(service, view):
-            yield Finding("no_selector")
+            yield Finding("no_selector", is_latent=may_be_unused(service))
         return
     if await pods_of(service, view):
         return
     workloads = [each for kind in _SERVERS for each in await view.some(kind, namespace_of(service))]
+    # A custom workload, such as a Rollout, shows in its ReplicaSets.
+    sets = await view.some(apps.REPLICA_SET, namespace_of(service))
+    workloads += [each for each in sets if (controller_of(each) or {}).get("kind") != "Deployment"]
     if own := [each for each in workloads if selector.items() <= labels_of(template_of(each)).items()]:
         found = _explain_absence(max(own, key=lambda each: each["spec"].get("replicas", 1)), view)
     else:
         bare = [each for each in await view.some(core.POD, namespace_of(service)) if not controller_of(each)]
         found = await _explain_mismatch(service, [*workloads, *bare], view)
+        found = replace(found, is_latent=found.case != "similar" and may_be_unused(service))
     if found:
         yield replace(found, parameters={"selector": pairs(selector), **found.parameters})
 
@@ -59,11 +64,13 @@ async def find(service: Object, view: View) -> Findings:
 def _explain_absence(workload: Object, view: View) -> Finding | None:
     root = Ref.of(workload)
     if workload["spec"].get("replicas") == 0:
-        return Finding("scaled_to_zero", {"workload": root}, root=root)
-    if is_a(workload, batch.JOB):
+        return Finding("scaled_to_zero", {"workload": root}, root=root, is_latent=True)
+    if is_a(workload, batch.JOB, batch.CRON_JOB):
         return None
     state: State = "progressing" if view.is_scan else "broken"
-    return Finding("not_created", {"workload": root}, root=root, is_symptom=True, state=state)
+    return Finding(
+        "not_created", {"workload": root}, root=root, is_symptom=True, state=state, is_latent=is_idle(workload)
+    )
 
 
 async def _explain_mismatch(service: Object, workloads: list[Object], view: View) -> Finding:

@@ -7,8 +7,9 @@ from kajitori.network.policy.documents import Direction
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import port_number
+from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.services import pods_of, ready_endpoints
+from kajitori.why.facts.services import may_be_unused, pods_of, ready_endpoints
 from kajitori.why.facts.status import is_healthy, state_since, status_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End, policy_hop
@@ -52,7 +53,7 @@ async def find(service: Object, view: View) -> Findings:
     if is_local and (
         nodes := sorted({name_of(each) for each in await view.all(core.NODE)} - set(map(node_name, pods)))
     ):
-        yield Finding("local", {"nodes": listed(nodes)})
+        yield Finding("local", {"nodes": listed(nodes)}, is_latent=True)
     policies = await view.all(networking.NETWORK_POLICY, namespace_of(service))
     # The client is unknown, so only the ports of the rules count here.
     for_anyone = [
@@ -68,6 +69,11 @@ async def find(service: Object, view: View) -> Findings:
                 for_anyone, Direction.INGRESS, End(pods[0], status_of(pods[0])["podIP"]), None, (protocol, number)
             )
             closed += [(hop.name, number)] if hop.state == "broken" else []
-    if closed and len(closed) == len(ports):
+    if closed and len(closed) == len(ports) and not await find_other_policies(view, namespace_of(service)):
         root = Ref.to(networking.NETWORK_POLICY, closed[0][0], namespace_of(service))
-        yield Finding("isolated", {"policy": root.name, "port": listed(number for _, number in closed)}, root=root)
+        yield Finding(
+            "isolated",
+            {"policy": root.name, "port": listed(number for _, number in closed)},
+            root=root,
+            is_latent=may_be_unused(service),
+        )

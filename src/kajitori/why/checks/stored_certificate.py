@@ -10,7 +10,7 @@ from kajitori.api.times import timestamp
 from kajitori.api.well_known import SECRET_TLS
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.certificates import certificate_problem
-from kajitori.why.facts.services import EXTENSIONS, client_configs
+from kajitori.why.facts.services import EXTENSIONS, client_configs, may_be_unreachable
 from kajitori.why.facts.status import state_since
 from kajitori.why.view import View
 
@@ -37,6 +37,8 @@ from kajitori.why.view import View
     ),
 )
 async def find(obj: Object, view: View) -> Findings:
+    if view.is_scan and may_be_unreachable(obj):
+        return
     if obj.get("type") == SECRET_TLS and (problem := certificate_problem(obj, (), view.now_s)):
         yield Finding("expired" if problem[0] == "expired" else "invalid", {"time": problem[1]})
     for config in client_configs(obj):

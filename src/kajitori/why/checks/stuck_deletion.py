@@ -11,7 +11,7 @@ from kajitori.why.facts.operators import operators_of
 from kajitori.why.facts.status import GRACE_S, state_since, status_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a, is_custom
-from kajitori.why.view import View
+from kajitori.why.view import View, read_each
 
 _OWN = {
     FINALIZER_PVC_PROTECTION,
@@ -110,6 +110,7 @@ async def _content(obj: Object, view: View) -> list[Object]:
         kinds = [
             each for each in await view.kinds() if each.namespaced and "delete" in each.verbs and each.kind != "Event"
         ]
+        await read_each(kinds, lambda each: view.some(each, name_of(obj)))
         return [each for kind in kinds for each in await view.some(kind, name_of(obj))]
     if obj["kind"] == "CustomResourceDefinition" and (
         kind := await view.kind(obj["spec"]["group"], obj["spec"]["names"]["kind"])

@@ -6,7 +6,8 @@ from functools import partial
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.facts.containers import containers
+from kajitori.why.explanation import Ref, State
+from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.variables import variables_of
@@ -25,12 +26,19 @@ _LITERAL = "container {container} gets the text {text}"
         _LITERAL + ", because {variable} is defined later in env",
         "define {variable} before the variables that use it",
     ),
+    source=Text(
+        "UnexpandedVariable",
+        _LITERAL + ", because values from {source} are not expanded",
+        "define {variable} in env, after the variables that it uses",
+    ),
     undefined=Text("UnexpandedVariable", _LITERAL + ", because it has no such variable", "define {variable} in env"),
 )
 async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
         if not (failure := await failure_of(each, view)):
             continue
+        async for finding in _find_in_sources(each, view):
+            yield finding
         entries, log = each.spec.get("env") or [], await log_of(each, view)
         names = [one["name"] for one in entries]
         # A shell expands its own script.
@@ -47,6 +55,19 @@ async def find(pod: Object, view: View) -> Findings:
             elif logged and not match[1]:
                 commands = await each.edit(view, partial(_rewrite, text, name, with_words=bool(words)))
                 yield Finding("syntax", about, [log.evidence(logged)], commands)
+
+
+async def _find_in_sources(container: Container, view: View) -> Findings:
+    log = await log_of(container, view)
+    for name, (value, source, _) in (await variables_of(container, view, with_secrets=True)).items():
+        for match in _REFERENCE.finditer(value) if source else ():
+            # A password may have a dollar sign, and some programs expand ${NAME} by themselves.
+            logged = log.search(re.compile(re.escape(match[0]), re.IGNORECASE))
+            if source and (match[1] or (logged and (match[2] or source["kind"] != "Secret"))):
+                about = {"container": container.name, "text": match[0], "variable": name, "source": Ref.of(source)}
+                state: State = "broken" if logged else "unknown"
+                yield Finding("source", about, [log.evidence(logged)], root=Ref.of(source), state=state)
+                break
 
 
 def _move(name: str, index: int, container: Object) -> None:

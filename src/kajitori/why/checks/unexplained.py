@@ -8,7 +8,7 @@ from kajitori.api.objects.pods import is_terminal
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.status import event_age_s, last_written, quoted, state_since, status_of, summary_of
+from kajitori.why.facts.status import event_age_s, is_idle, last_written, quoted, state_since, status_of, summary_of
 from kajitori.why.kinds import is_a, is_custom, workload_kind
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View
@@ -42,7 +42,7 @@ async def find(obj: Object, view: View) -> Findings:
     if event and (is_settled or not workload_kind(obj)):
         about = {"error": event.get("message") or ""}
         yield Finding("warning", about, reason=event.get("reason") or "Warning", state="unknown")
-    elif is_settled or obj["spec"].get("paused") or obj["spec"].get("suspend"):
+    elif is_settled or is_idle(obj) or obj["spec"].get("paused") or obj["spec"].get("suspend"):
         return
     elif state_since(last_written(obj), view.now_s, _SETTLING_S) == "broken":
         every = containers(obj) if is_a(obj, core.POD) else ()

@@ -1,10 +1,10 @@
 """A Job has failed, a rollout has exceeded its deadline, no node can run a DaemonSet, or no controller acts."""
 
-from kajitori.api.kinds import apps, batch
-from kajitori.api.meta import Object, condition_is, condition_of, namespace_of
+from kajitori.api.kinds import batch
+from kajitori.api.meta import Object, condition_is, condition_of
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.facts.names import pairs
-from kajitori.why.facts.status import last_written, state_since, status_of
+from kajitori.why.facts.status import is_idle, last_written, state_since, status_of
 from kajitori.why.kinds import WORKLOADS, is_a
 from kajitori.why.repairs import template_of
 from kajitori.why.view import View
@@ -46,7 +46,5 @@ async def find(workload: Object, view: View) -> Findings:
             {"kind": workload["kind"]},
             state=state_since(last_written(workload), view.now_s),
         )
-    elif is_a(workload, apps.DAEMON_SET) and not status.get("desiredNumberScheduled"):
-        if view.is_scan and namespace_of(workload) == "kube-system":  # distributions ship some for optional hardware
-            return
+    elif is_idle(workload) and not view.is_scan:
         yield Finding("no_node", {"selector": pairs(template_of(workload)["spec"].get("nodeSelector") or {}) or "none"})

@@ -10,6 +10,8 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
+from kajitori.why.facts.controllers import is_platform
+from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mounts_of
 from kajitori.why.facts.variables import variables_of
@@ -26,14 +28,19 @@ _CALL = re.compile(
     rf"{_HOST}(?: (?P<after>\d+))?"
 )
 _UNRESOLVED = re.compile(
-    r"(?:lookup|ENOTFOUND|EAI_AGAIN|translate host name|bad address|can't (?:resolve|find)|in upstream"
-    rf"|UnknownHostException:|(?:not|to) resolve(?: host)?:?|[Uu]nknown (?:MySQL server )?host) "
+    r"(?:lookup(?= \S+(?: on \S+:\d|: (?i:no such|temporary|try again|i/o|server mis)))|ENOTFOUND|EAI_AGAIN|bad address"
+    r"|translate host name|can't (?:resolve|find)|in upstream|UnknownHostException:|Error -[235] connecting to"
+    r"|(?:not|to) resolve(?: host:| host(?= ['\"])|(?= ['\"]))|getaddrinfo for|[Uu]nknown (?:MySQL server )?host(?= (?:['\"]|\S+$))) "
     rf"['\"]?{_HOST.replace(':-]', '-]')}(?!://)"
 )
 UNRESOLVABLE = re.compile(
     r"(?i)no such host|ENOTFOUND|NXDOMAIN|bad address|resolve|translate host|not known|unknown ?host"
 )
 _LOGGED = re.compile(r"(?<![\w.-])(?P<host>[a-z0-9][a-z0-9.-]{0,250}):(?P<port>\d{2,5})\b|\((?P<ip>[\d.]{7,15})\)")
+_APART = re.compile(r"""['"](?: \([\w.:]+\))?, port[ =](?=\d)""")
+"""What libpq and urllib3 print between a host and its port."""
+_IDENTIFIER = re.compile(r"(?i)--[\w-]{0,60}(?:issuer|audiences?|jwks-uri)[= ]\S+")
+"""A URL that is only a name."""
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
@@ -92,11 +99,11 @@ async def addresses_of(pod: Object, view: View) -> list[Address]:
 
 async def _of_container(container: Container, view: View) -> list[Address]:
     log, written = await log_of(container, view), await _written(container, view)
-    errors = [each for each in log.lines if NETWORK_ERROR.search(each)]
+    errors = _find_network_errors(container, log, view)
     for match in filter(None, map(_UNRESOLVED.search, errors)):
         is_scheme = match.string.startswith("://", match.end("host"))
         if not is_scheme and not any(f"{match['host']}.".startswith(f"{known}.") for known in written):
-            written[match["host"]] = (0, [], None)
+            written[match["host"]] = (int(match["port"] or 0), [], None)
     for host, port in (each for line in errors[-_ADDRESSES_MAX:] for each in _in_urls(line)):
         written.setdefault(host, (port, [], None))
     named = {host: [e for e in errors if re.search(rf"(?<![\w.-]){re.escape(host)}(?![\w-])", e)] for host in written}
@@ -128,13 +135,26 @@ async def _of_container(container: Container, view: View) -> list[Address]:
     return found
 
 
+def _find_network_errors(container: Container, log: Log, view: View) -> list[str]:
+    """In a scan, those of a ready container count only if they go on."""
+    errors = log.unresolved(NETWORK_ERROR)
+    if not errors or not view.is_scan or container.is_troubled(view.now_s):
+        return errors
+    signs = (errors[-1].strip() in log.statements[-2:], len(errors) >= REPEATED)
+    return errors if (all(signs) if is_platform(container.pod) else any(signs)) else []
+
+
+def _join_command(container: Container) -> str:
+    return _IDENTIFIER.sub("", " ".join(container.words))
+
+
 def _host_of(service: Object, places: dict[str, tuple[str, str, Object | None]]) -> str:
     return next((host for host, place in places.items() if place[2] and uid_of(place[2]) == uid_of(service)), "")
 
 
 async def _mentioned(container: Container, view: View) -> list[tuple[str, int, Evidence, Object | None]]:
     """The possible addresses in the arguments and in mounted ConfigMaps. One counts only if it names a Service."""
-    texts: list[tuple[str, str, Object | None]] = [("the command", " ".join(container.words), None)]
+    texts: list[tuple[str, str, Object | None]] = [("the command", _join_command(container), None)]
     for mount in (each for each in mounts_of(container) if each.entry and "configMap" in each.volume):
         for name, text in (await mount.files(container.pod, view) or {}).items():
             source = await view.get(core.CONFIG_MAP, mount.source["name"], namespace_of(container.pod))
@@ -149,7 +169,7 @@ async def _mentioned(container: Container, view: View) -> list[tuple[str, int, E
 
 async def _logged(line: str, pod: Object, view: View) -> AsyncIterator[tuple[Object, int]]:
     """The existing Services that an error names, with their ports. A DNS server is not what the client wants."""
-    for each in islice(_LOGGED.finditer(line), 4):
+    for each in islice(_LOGGED.finditer(_APART.sub(":", line)), 8):
         host, port = each["host"] or each["ip"], int(each["port"] or 0)
         if host[0].isdigit():
             services = await view.some(core.SERVICE, namespace_of(pod))
@@ -170,7 +190,7 @@ async def _written(container: Container, view: View) -> dict[str, tuple[int, lis
             # The whole value may have a password.
             shown = [Evidence(f"address in the variable {name}", f"{host}:{port}" if port else host)]
             written.setdefault(host, (port, shown, config_map))
-    line = " ".join(container.words)[:_TEXT_MAX]
+    line = _join_command(container)[:_TEXT_MAX]
     calls = [(each["host"], int(each["port"] or each["after"] or 0)) for each in _CALL.finditer(line)]
     for host, port in (*_in_urls(line), *calls):
         written.setdefault(host, (port, [Evidence("address in the command", f"{host}:{port}" if port else host)], None))

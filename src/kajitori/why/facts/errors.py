@@ -5,6 +5,8 @@ from typing import NamedTuple
 
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container
+from kajitori.why.facts.controllers import is_platform
+from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import log_of
 from kajitori.why.view import View
 
@@ -40,9 +42,25 @@ KNOWN_ERRORS = {
     ),
     "credentials": KnownError(
         r"(?i)authentication failed|access denied for user|WRONGPASS|NOAUTH|401 Unauthorized|ACCESS_REFUSED"
-        r"|(invalid|wrong|incorrect|bad) (password|credentials|api.?key|token)|login failed|InvalidAccessKeyId",
+        r"|(invalid|wrong|incorrect|bad) (password|credentials|api.?key|token)|login failed|InvalidAccessKeyId"
+        r"|AuthenticationError|no password (supplied|was provided)|client password must be",
         "a server rejects its credentials",
         "correct the password in its Secret or on the server, and restart the pod",
+    ),
+    "host_rule": KnownError(
+        r"no pg_hba\.conf entry|running in protected mode|is not allowed to connect to this",
+        "a server does not admit this client",
+        "allow its address and user on that server, or use TLS if the server requires it",
+    ),
+    "replica": KnownError(
+        r"against a read only replica|in a read-only transaction|--read-only option|NotWritablePrimary",
+        "it writes to a read-only replica",
+        "connect to a Service that selects only the primary",
+    ),
+    "as_root": KnownError(
+        r'(?i)"root" execution|(cannot|must not) (be )?run \w* ?as root',
+        "its program does not run as root",
+        "set runAsUser, or use args instead of a command that replaces the image's entrypoint",
     ),
     "grant": KnownError(
         r"(?i)permission denied for (table|schema|relation|database)|command denied to user|not authorized (on|to)",
@@ -65,7 +83,7 @@ KNOWN_ERRORS = {
         "set securityContext.fsGroup for a volume, or runAsUser to the owner of the files",
     ),
     "variable": KnownError(
-        r"(?:KeyError: '|(?i:variable|missing|required|env|var|specify|must set)\W{1,4})([A-Z][A-Z0-9_]{2,60})\b"
+        r"(?:KeyError: '|(?i:variable|missing|required|env|var|specify|must set|placeholder)\W{1,4})([A-Z][A-Z0-9_]{2,60})\b"
         r"|\b([A-Z][A-Z0-9_]{2,60})\W{1,3}(?:(?:environment |env )?var(?:iable)? |parameter )?(?:is )?"
         r"(?:not set|required|missing|must be set|unset|empty|undefined|not defined|unbound variable|null or not set)",
         "it lacks the variable {variable}",
@@ -100,6 +118,16 @@ KNOWN_ERRORS = {
         r"(?i)files are incompatible|was initialized by|can't handle RDB format|cannot (be )?downgrade",
         "another version has written its data",
         "return to the earlier image, and migrate the data before the upgrade",
+    ),
+    "damaged": KnownError(
+        r"(?i)bad file format reading|valid checkpoint record|wrong (RDB checksum|signature trying)|\bcorrupt(ed|ion)?\b",
+        "its data is damaged",
+        "copy the volume first; then restore a backup, or use the program's repair tool",
+    ),
+    "url": KnownError(
+        r"(?i)invalid (URL|dsn|percent-encoded)|could not parse \w+ URL|URISyntaxException|MalformedURL",
+        "it cannot parse a URL",
+        "correct the URL, and percent-encode special characters in its password",
     ),
     "locked": KnownError(
         r"(?i)(unable|failed) to (lock|(obtain|acquire) .{0,20}lock)|database is locked|lock file .{1,200} exists",
@@ -138,9 +166,10 @@ KNOWN_ERRORS = {
         "install that CRD, or a version of the application for this cluster's API versions",
     ),
     "option": KnownError(
-        r"(?i)(unknown|unrecognized|invalid|illegal) (flag|option|arguments?|command)\b|flag provided but not defined",
+        r"(?i)(unknown|unrecognized|invalid|illegal) (flag|option|arguments?|command)\b|flag provided but not defined"
+        r"|invalid \w+ heap size|unrecognized VM option|bad option:",
         "its program rejects an argument",
-        "correct the container's command and args",
+        "correct the container's command and args, or the variable with its options",
     ),
     "kernel": KnownError(
         r"vm\.max_map_count.{0,40}too low",
@@ -148,26 +177,29 @@ KNOWN_ERRORS = {
         "raise that sysctl on the node, or in a privileged init container",
     ),
     "file": KnownError(
-        r"(?i)no such file or directory|ENOENT|FileNotFound",
+        r"(?i)^(?!.*server on socket).*(no such file or directory|ENOENT|FileNotFound)",
         "a file is missing",
         "correct the path, or the volumeMount that should provide the file or that hides it",
     ),
     "syntax": KnownError(
         r"(?i)unknown directive|yaml: (line|unmarshal)|YAMLException|yaml\.\w+\.\w+Error|JSONDecodeError|in JSON at"
-        r"|(pars(e|ing)|invalid|bad|syntax error in).{0,20} config|\[emerg\].{0,80}(unexpected|invalid|not allowed)",
+        r"|(pars(e|ing)|invalid|bad|syntax error in).{0,20} config|\[emerg\].{0,80}(unexpected|invalid|not allowed)"
+        r"|config file error|invalid value for parameter|unrecognized configuration|configuration file .{1,200} errors",
         "it cannot parse its configuration",
         "correct that place in the file or its ConfigMap, and restart the pod",
     ),
     "connection": KnownError(
         r"(?i)connection (refused|reset|timed out)|ECONN(REFUSED|RESET)|ETIMEDOUT|i/o timeout|download timed out"
         r"|no such host|ENOTFOUND|EAI_AGAIN|NXDOMAIN|bad address|name resolution|service not known|unknown ?host"
-        r"|(not|n't|to) (resolve|connect|translate host|reach)|is unreachable|no route to host|host not found",
+        r"|(not|n't|to) (resolve|connect|translate host|reach)|is unreachable|no route to host|host not found"
+        r"|:\d+ refused|server on socket|connect timed out|timeout expired",
         "it cannot reach a server",
         "check the address in that line, and that the server runs and is reachable from the pod",
     ),
 }
 """The first that matches a line applies."""
 _PATTERNS = {name: re.compile(each.pattern) for name, each in KNOWN_ERRORS.items()}
+_PORT = r"(?:[a-z]|\.\d{1,3}):\d{2,5}\b"
 _NOT_VARIABLES = ("ERROR", "FATAL", "WARN", "WARNING", "INFO", "CRITICAL", "PANIC")
 _ABOUT_A_VARIABLE = re.compile(r"(?i)variable|\benv|KeyError|not set|is required|must be set")
 
@@ -186,10 +218,37 @@ async def failure_of(container: Container, view: View) -> Failure | None:
     log = await log_of(container, view)
     if ended := container.failure(view.now_s):
         if log.lines:
-            return recognized(log.source, [log.continued(log.gist), *log.last_errors()])
+            return _explain_exit(log)
         return recognized("last termination", [(ended.get("message") or "").strip()])
-    error = log.current_error(is_strict=view.is_scan)
-    return recognized(log.source, [log.continued(error)]) if error else None
+    if not (error := log.current_error(is_strict=view.is_scan)):
+        return None
+    failure = recognized(log.source, [log.continued(error)])
+    if not view.is_scan or not container.status.get("ready"):
+        return failure
+    # Healthy programs log an error now and then, and those of the platform do so all the time.
+    signs = (bool(failure.known), len(log.recent_errors()) >= REPEATED)
+    return failure if (all(signs) if is_platform(container.pod) else any(signs)) else None
+
+
+def _explain_exit(log: Log) -> Failure:
+    lines = [log.continued(each) for each in log.last_errors() or [log.gist]]
+    failure = recognized(log.source, lines)
+    if failure.known == "connection" and not re.search(rf"{_PORT}|Unknown ?Host|ENOTFOUND", failure.line):
+        # Java names the server only in the exception that wraps the cause.
+        wrapping = (recognized(log.source, [each]) for each in lines if re.search(_PORT, each))
+        return next((each for each in wrapping if each.known == "connection"), failure)
+    if not failure.known and (name := _find_setting(failure.line, log)):
+        return failure._replace(known="variable", variable=name)
+    return failure
+
+
+def _find_setting(line: str, log: Log) -> str:
+    """The missing variable, if only pydantic's field or the source line of Node.js shows it."""
+    if field := re.search(r"validation errors? for \w*(?:Settings|Config) (\w+) Field required", line):
+        return field[1].upper()
+    reading = re.search(r"of undefined \(reading '(\w+)'", line)
+    source = reading and log.search(re.compile(rf"process\.env\.(\w+)\.{reading[1]}"))
+    return source[1] if source else ""
 
 
 def recognized(source: str, lines: list[str]) -> Failure:

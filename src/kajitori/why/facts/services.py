@@ -6,9 +6,10 @@ from typing import NamedTuple
 
 from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import admissionregistration, apiextensions, apiregistration, core, discovery, networking
-from kajitori.api.meta import Object, is_deleting, key_of, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, condition_is, is_deleting, key_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.api.well_known import LABEL_SERVICE_NAME
+from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.names import closest, stem
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import template_of
@@ -25,7 +26,7 @@ FRONTS = (networking.INGRESS, *ROUTES, *EXTENSIONS)
 """The kinds that send requests to Services."""
 
 
-AUXILIARY_PORT = re.compile(r"(?i)metric|prom|health|admin|debug|pprof|management")
+AUXILIARY_PORT = re.compile(r"(?i)metric|prom(etheus)?\b|health|admin|debug|pprof|management|monitor|linkerd")
 """The name of a port that is not for an application's clients."""
 
 
@@ -70,6 +71,23 @@ def selector_of(service: Object) -> Object:
 def selects(service: Object, namespace: str, labels: Mapping[str, str]) -> bool:
     selector = selector_of(service)
     return bool(selector) and namespace == namespace_of(service) and selector.items() <= labels.items()
+
+
+def may_be_unused(service: Object) -> bool:
+    """Distributions, operators and charts create such Services whether or not anything serves or calls them."""
+    ports = service["spec"].get("ports") or ()
+    is_auxiliary = all(AUXILIARY_PORT.search(each.get("name", "")) for each in ports)
+    is_standby = name_of(service).endswith(("-metrics", "-ro", "-repl", "-replicas", "-canary", "-preview"))
+    return is_platform(service) or is_auxiliary or is_standby or bool(service["metadata"].get("ownerReferences"))
+
+
+def may_be_unreachable(obj: Object) -> bool:
+    """Whether the API server works without the server of this webhook, or has no reason to call it."""
+    if is_a(obj, *WEBHOOKS):
+        return all(each.get("failurePolicy") == "Ignore" or not each.get("rules") for each in obj.get("webhooks") or ())
+    if is_a(obj, apiextensions.CUSTOM_RESOURCE_DEFINITION):
+        return len(obj["spec"]["versions"]) == 1
+    return is_a(obj, apiregistration.API_SERVICE) and condition_is(obj, "Available")
 
 
 def likeness(service: Object, workload: Object) -> int:

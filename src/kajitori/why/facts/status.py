@@ -51,6 +51,11 @@ def is_healthy(pod: Object) -> bool:
     return phase(pod) == "Succeeded" or (phase(pod) == "Running" and is_ready(pod))
 
 
+def is_idle(workload: Object) -> bool:
+    """A DaemonSet may be for nodes that the cluster has only at times, such as those with a GPU."""
+    return is_a(workload, apps.DAEMON_SET) and not status_of(workload).get("desiredNumberScheduled")
+
+
 def partition_of(statefulset: Object) -> int:
     """The number of pods that keep their revision in a rolling update."""
     strategy = statefulset["spec"].get("updateStrategy") or {}

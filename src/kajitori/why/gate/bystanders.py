@@ -108,12 +108,10 @@ async def _has_other_user(resource: Resource, name: str, namespace: str, own: Ob
 async def _selected_workloads(service: Object, view: View) -> list[Object]:
     namespace = namespace_of(service)
     every = [each for kind in (core.POD, *WORKLOADS) for each in await view.all(kind, namespace)]
-    tops = [(await view.owners(each))[-1] for each in every if selects(service, namespace, _pod_labels(each))]
+    tops = [
+        (await view.owners(each))[-1] for each in every if selects(service, namespace, labels_of(template_of(each)))
+    ]
     return list({uid_of(each): each for each in tops}.values())
-
-
-def _pod_labels(obj: Object) -> dict[str, str]:
-    return dict(labels_of({"metadata": {}, **template_of(obj)}))
 
 
 async def _selects_bystander(service: Object, view: View) -> bool:
@@ -122,7 +120,9 @@ async def _selects_bystander(service: Object, view: View) -> bool:
     if len(workloads) != 1:
         return True
     namespace = namespace_of(service)
-    is_served = any(selects(e, namespace, _pod_labels(workloads[0])) for e in await view.all(core.SERVICE, namespace))
+    is_served = any(
+        selects(e, namespace, labels_of(template_of(workloads[0]))) for e in await view.all(core.SERVICE, namespace)
+    )
     return is_served and stem(name_of(service)) != stem(name_of(workloads[0]))
 
 

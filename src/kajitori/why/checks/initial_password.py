@@ -1,0 +1,51 @@
+"""A database rejects the password of its own variable, which it reads only when its volume is empty."""
+
+import re
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.addresses import addresses_of
+from kajitori.why.facts.containers import Container, containers
+from kajitori.why.facts.errors import failure_of
+from kajitori.why.facts.mounts import mounts_of
+from kajitori.why.facts.services import pods_of
+from kajitori.why.facts.variables import variables_of
+from kajitori.why.gate.risks import Risk
+from kajitori.why.view import View
+
+_INITIAL = re.compile(r"(POSTGRES(QL)?|MYSQL|MARIADB|MONGO_INITDB|MONGODB)(_ROOT)?_PASSWORD|RABBITMQ_DEFAULT_PASS")
+
+
+@check(
+    "config",
+    core.POD,
+    kept=Text(
+        "BadPassword",
+        "container {container} has the {variable} of {server}, whose volume may keep an older password",
+        "change the password in the database itself, or return to the earlier one; keep the volume",
+        risk=Risk.DATA,
+    ),
+)
+async def find(pod: Object, view: View) -> Findings:
+    for client in containers(pod):
+        if not (failure := await failure_of(client, view)) or failure.known != "credentials":
+            continue
+        values = [each.value for each in (await variables_of(client, view, with_secrets=True)).values()]
+        for server in await _find_servers(pod, values, view):
+            for name, each in (await variables_of(server, view, with_secrets=True)).items():
+                is_shared = each.value in values or any(f":{each.value}@" in value for value in values)
+                if _INITIAL.fullmatch(name) and is_shared:
+                    root = Ref.of((await view.owners(server.pod))[-1])
+                    about = {"container": client.name, "variable": name, "server": root}
+                    yield Finding("kept", about, [failure.evidence], root=root, state="unknown")
+
+
+async def _find_servers(pod: Object, values: list[str], view: View) -> list[Container]:
+    """The containers with lasting data behind the Services that the pod names, also in a Secret."""
+    hosts = {match[1] for each in values if (match := re.search(r"(?:^|@)([\w-]+)(?:$|[./]|:\d)", each))}
+    services = [each for each in await view.some(core.SERVICE, namespace_of(pod)) if name_of(each) in hosts]
+    services += [each.service for each in await addresses_of(pod, view) if each.service]
+    servers = [each for service in services for one in (await pods_of(service, view))[:1] for each in containers(one)]
+    return [e for e in servers if any(m.volume.keys() & {"persistentVolumeClaim", "hostPath"} for m in mounts_of(e))]

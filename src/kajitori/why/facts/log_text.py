@@ -1,0 +1,134 @@
+"""Finds the error in the last lines of a log. Pure. `tests/why/real_logs` has logs of the programs named here."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import islice, takewhile
+
+from kajitori.why.explanation import Evidence
+
+_LINES_QUOTED, _LINES_JUDGED, _CONTINUED_MAX = 6, 10, 3
+REPEATED = 3
+"""From this count on, an error is no single incident."""
+_ERROR = re.compile(
+    r"(?i)error|fatal|panic|exception|emerg|fail|denied|cannot|can't|could not|unable|no such|missing|invalid|refused"
+    r"|not (found|set|permitted|supported)|\b(bad|wrong|corrupt\w*|unrecognized|unexpected)\b"
+)
+_FRAME = re.compile(r"\s+(at |File \"|\.\.\. )")
+_NESTED = re.compile(r"\s+(\[cause\]: |---> )?[\w.]*(Error|Exception)( \S+)?: ")
+"""The cause within an error of Node.js or .NET."""
+_FILLER = re.compile(
+    r"[\W_]*$|Traceback \(most|The above exception|During handling of|\(Background on this error|Emitted 'error' event"
+    r"|Node\.js v\d|npm (ERR!|error|notice) (code|errno|path|command|signal|A complete)|exit status \d|goroutine \d"
+    r"|.*\] (DETAIL|HINT|STATEMENT|CONTEXT):  "
+)
+_CONSEQUENCE = re.compile(
+    r"(?i)shutting down( due to|: master)|aborting( startup|$)|worker failed to boot|(exited|failed) with (exit )?code \d+\.?$"
+    r"|could not create the java virtual machine|a fatal exception has occurred|error loading the DB"
+)
+"""What a program logs on its way out, after the cause."""
+_HEADING = re.compile(r":$|CONFIG FILE ERROR|validation errors? for|FAILED TO START|during initialization of")
+_LEVEL = re.compile(
+    r"(?i)(?P<minor>\b(info|debug|notice|warn(ing)?)\b|^[IW]\d{4} )|(error|exception|fatal|panic|emerg)\b|^[EF]\d{4} "
+)
+_OF_A_CLIENT = re.compile(
+    r"open\(\) \S+ failed \(2:.*client:"
+    r"|\[\d+\] (\S+ )?(FATAL|ERROR):  (password auth|no pg_hba|duplicate key|\w+ \S+ does not exist|syntax error at)"
+)
+"""nginx and PostgreSQL log the mistakes of their clients as errors."""
+_SEVERE = re.compile(
+    r"\b(ERROR|FATAL|CRITICAL)\b|^\S*(Error|Exception)\b|^[EF]\d{4} |\" 5\d\d |HTTP/1.1 [45]\d\d"
+    r"|(?i:level\W{1,3}(error|fatal)|\[(error|crit|emerg)\]|^(error|fatal|panic)\b|\b(error|failed): |denied|refused"
+    r"|\b(can't|cannot|could not|unable to|failed to) |bad address|timed out|no such (host|file)|no space left|x509:"
+    r"|read-only file|authentication failed)"
+)
+_RESPONSE = re.compile(r'HTTP/[\d.]+" \d{3} ')
+_SUCCESS = re.compile(r"(?i)(?<!not )\b((re)?connected|established|succe(eded|ssful(ly)?)|synced|ready|listening)\b")
+
+
+@dataclass(frozen=True)
+class Log:
+    source: str
+    lines: Sequence[str] = ()
+
+    @cached_property
+    def statements(self) -> list[str]:
+        """The lines without stack traces and other continuations."""
+        own = (each for each in self.lines if not each[0].isspace() or _NESTED.match(each))
+        return [each.strip() for each in own if not _FILLER.match(each)] or [each.strip() for each in self.lines]
+
+    def search(self, pattern: re.Pattern[str]) -> re.Match[str] | None:
+        """The match in the latest line that has one."""
+        return next(filter(None, map(pattern.search, reversed(self.lines))), None)
+
+    @property
+    def has_error(self) -> bool:
+        return any(map(_is_error, self.statements[-1:]))
+
+    @property
+    def gist(self) -> str:
+        """The last line that reports a cause, or else the last line."""
+        return next(iter(self.last_errors() or self.statements[-1:]), "")
+
+    def last_errors(self) -> list[str]:
+        """The last error and those directly before it, the latest first. A success ends the search."""
+        found: list[str] = []
+        for line in reversed(self.statements):
+            if _is_error(line):
+                found += [] if _CONSEQUENCE.search(line) else [line]
+            elif found or _SUCCESS.search(line):
+                break
+        return found[:_LINES_QUOTED]
+
+    def continued(self, line: str) -> str:
+        """The line with the indented ones that follow it, up to a stack trace. Any line continues a heading."""
+        start = max((at for at, each in enumerate(self.lines) if each.strip() == line), default=len(self.lines))
+        is_heading = _HEADING.search(line)
+        rest = takewhile(lambda e: (is_heading or e[0].isspace()) and not _FRAME.match(e), self.lines[start + 1 :])
+        texts = (each.strip() for each in rest if not _FILLER.match(each))
+        return " ".join((line, *islice(texts, _CONTINUED_MAX)))
+
+    def recent_errors(self) -> list[str]:
+        return [each for each in self.statements[-_LINES_JUDGED:] if _SEVERE.search(each) and not _is_minor(each)]
+
+    def current_error(self, *, is_strict: bool) -> str:
+        """The error that a running process has not got over: its last line, or one that it repeats. With `is_strict`,
+        half of its latest lines must be errors."""
+        latest = self.statements[-_LINES_JUDGED:]
+        if not (errors := self.recent_errors()):
+            return ""
+        is_last = latest[-1] == errors[-1]
+        # Retries at the start are followed by a success and nothing else; a lasting error alternates with other lines.
+        alternates = len(errors) >= REPEATED and latest[-2] == errors[-1] and latest[-3] not in errors
+        if not (is_last or alternates) or (is_strict and 2 * len(errors) < len(latest)):
+            return ""
+        return ([each for each in errors if not _RESPONSE.search(each)] or errors)[-1]
+
+    def unresolved(self, pattern: re.Pattern[str]) -> list[str]:
+        """The lines with such an error after the last success."""
+        rest = takewhile(lambda e: pattern.search(e) or _is_error(e) or not _SUCCESS.search(e), reversed(self.lines))
+        return [each for each in rest if pattern.search(each) and not _is_code(each)][::-1]
+
+    def evidence(self, match: re.Match[str] | None = None) -> Evidence:
+        """The line of a match, or else the last lines."""
+        if match:
+            return Evidence(self.source, match.string)
+        last = list(dict.fromkeys(reversed(self.lines)))[:_LINES_QUOTED][::-1]
+        earlier = [] if not last or self.gist in map(str.strip, last) else [self.gist, "..."]
+        return Evidence(self.source, "\n".join([*earlier, *last]))
+
+
+def _is_error(line: str) -> bool:
+    return bool(_ERROR.search(line)) and not _is_minor(line)
+
+
+def _is_minor(line: str) -> bool:
+    """The first word that names a level counts."""
+    level = _LEVEL.search(line)
+    return bool((level and level["minor"]) or _OF_A_CLIENT.search(line))
+
+
+def _is_code(line: str) -> bool:
+    """A stack trace quotes source code, which may have words such as `timeout`."""
+    return bool(_FRAME.match(line) or (line.startswith("    ") and not _NESTED.match(line)))
