@@ -8,6 +8,7 @@ import pytest
 
 from kajitori.app.commands.options import HistoryQuery
 from kajitori.why.chain import Chain, Hop
+from kajitori.why.questions import Question, Response
 from tests.support.command_line import kajitori
 
 
@@ -38,12 +39,12 @@ def test_a_namespace_or_a_time_lists_changes(words, fields):
 
 def test_urls_and_connections_are_explained(capsys):
     chain = Chain("it", [Hop("Pod", "a", "b", "ok", "Ready", "\x1b[2J")])
-    fake = mock.Mock(**{"why_url.return_value": chain, "why_connection.return_value": chain})
+    fake = mock.Mock(**{"ask_cluster.return_value": Response(chain)})
     assert kajitori("why", "http://shop.test/a/b", fake=fake) == 0
-    assert fake.why_url.call_args.args[1] == "http://shop.test/a/b"
+    assert fake.ask_cluster.call_args.args[1].is_url
     assert capsys.readouterr().out == "it reaches Pod a/b.\n\n  ok      Pod a/b:  [2J\n"
     assert kajitori("why", "web", "--to", "db/pg:dns", "--protocol", "udp", fake=fake) == 0
-    assert fake.why_connection.call_args.args[1:] == ("web", ("db", "pg"), "dns", "UDP")
+    assert fake.ask_cluster.call_args.args[1] == Question(words=("web",), to="db/pg:dns", protocol="UDP")
 
 
 @pytest.mark.parametrize(

@@ -1,15 +1,22 @@
 """The command against a test cluster, over TLS."""
 
 import io
+import os
+import subprocess
+import sys
 
 import orjson
 import pytest
 from kajitori.testing.nursery import Nursery
 
 from kajitori.api.yaml_documents import dump_yaml
+from kajitori.apiserver.extension import ADMIN
+from kajitori.apiserver.http.listener import HttpServer
 from kajitori.testing.report import sections
+from kajitori.testing.simulated import simulated_cluster
 from tests.support.command_line import kajitori
 from tests.support.why import pod, workload
+from tests.why.catalogue.manifests import app, behave, service
 
 
 @pytest.fixture
@@ -74,3 +81,60 @@ def test_the_command_of_a_fix_reads_all_files_of_the_kubeconfig(cluster, capsys,
 def test_mistakes_are_reported(arguments, code, message, tmp_path, capsys):
     assert kajitori("why", *arguments, "--data-dir", tmp_path) == code
     assert message in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_the_plugin_examines_the_cluster_of_kubectl_with_its_flags(cluster, tmp_path):
+    def ask(*flags):
+        done = subprocess.run(["kubectl", "why", "-ojson", *flags], env=environment, capture_output=True, text=True)
+        return done.returncode, done.stdout and orjson.loads(done.stdout)["findings"][0]["command"]
+
+    for folder, text in {".kube/config": cluster.kubeconfig.read_text(), "own/kubeconfig": "another cluster"}.items():
+        (tmp_path / folder).parent.mkdir()
+        (tmp_path / folder).write_text(text)
+    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KAJITORI_DATA_DIR": str(tmp_path / "own")}
+    cluster.apply(workload("Deployment", "web", 1, serviceAccountName="runner"))
+    cluster.until("deployment", "web", "ReplicaFailure")
+    flags = ("--as=ann", "--as-group=system:masters", "--insecure-skip-tls-verify=true")
+    assert ask(*flags, "--request-timeout=1m") == (
+        1,
+        f"kubectl {' '.join(flags)} create serviceaccount runner -n default",
+    )
+    assert ask("--token=made-up") == (1, "")
+    assert ask("--tls-server-name=another.test") == (3, "")
+
+
+@pytest.mark.slow
+@pytest.mark.anyio
+async def test_the_mcp_server_only_reads_and_has_the_same_gate_and_masking(tmp_path):
+    mcp = pytest.importorskip("mcp")
+    async with simulated_cluster(1, journal=True) as cluster:
+        web = app("env: [{name: DB_PASSWORD, value: made-up}]")
+        crash = behave("labels: {app: web}, runsFor: 1s, exitCode: 1, logs: 'error: made-up is too short'")
+        others = [app(name="db"), service(name="db"), app(pod="nodeSelector: {a: b}", name="far")]
+        await cluster.apply([crash, app(), *others, app(pod="serviceAccountName: runner", name="job")])
+        await cluster.apply(web)
+        await cluster.advance(25)
+        requests = []
+        front = HttpServer(lambda each: requests.append(each) or cluster._server.respond(each, ADMIN), cluster.clock)
+        server = {"name": "c", "cluster": {"server": f"http://127.0.0.1:{await front.start('127.0.0.1', 0, None)}"}}
+        config = {
+            "clusters": [server],
+            "contexts": [{"name": "c", "context": {"cluster": "c"}}],
+            "current-context": "c",
+        }
+        (file := tmp_path / "config").write_bytes(orjson.dumps(config))
+        started = mcp.StdioServerParameters(
+            command=sys.executable, args=["-m", "kajitori", "mcp"], env={"KUBECONFIG": str(file)}
+        )
+        async with mcp.Client(started) as client:
+            tools = (await client.list_tools()).tools
+            scan = (await client.call_tool("why", {})).content[0].text
+            history = (await client.call_tool("history", {"target": "deploy/web"})).content[0].text
+            mistake = await client.call_tool("why", {"target": "a/b/c"})
+        await front.drain(0)
+    assert {each.name: each.annotations.read_only_hint for each in tools} == {"why": True, "history": True}
+    assert "<redacted> is too short" in scan and "DB_PASSWORD" in history and "made-up" not in scan + history
+    assert "Risk: the pod could run" in scan and f"Run: kubectl --kubeconfig={file} create" in scan
+    assert mistake.is_error and "KIND/NAME" in mistake.content[0].text
+    assert all(each.path.endswith("/explanations") for each in requests if each.method != "GET" or "exec" in each.path)

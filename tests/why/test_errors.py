@@ -39,6 +39,14 @@ LINES = {
     "damaged": "PANIC:  could not locate a valid checkpoint record",
     "url": "TypeError: Invalid URL",
     "replica": "READONLY You can't write against a read only replica.",
+    "no_password": "Error: SASL: SCRAM-SERVER-FIRST-MESSAGE: client password must be a string",
+    "scheme": "java.sql.SQLException: No suitable driver found for postgres://db/shop",
+    "port_number": "RangeError [ERR_SOCKET_BAD_PORT]: Port should be >= 0 and < 65536.",
+    "undefined": "TypeError: Failed to parse URL from undefined/x",
+    "resolver": "[error] 89#89: *1 no resolver defined to resolve cache",
+    "index": '[error] 96#96: *1 directory index of "/srv/data/" is forbidden',
+    "runtime": "java.lang.UnsupportedClassVersionError: A has been compiled by a more recent version",
+    "not_initialized": 'postgres: could not access the server configuration file "/srv/postgresql.conf"',
     "connection": "dial tcp 203.0.113.7:5432: i/o timeout",
 }
 

@@ -1,4 +1,4 @@
-"""What no command may do, whichever check proposes it."""
+"""The harm that no command may do, whichever check proposes it."""
 
 import json
 from functools import partial

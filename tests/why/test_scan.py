@@ -164,6 +164,7 @@ def test_sockets_on_loopback_are_not_reachable():
     rows = ["sl local_address", "0: 0100007F:1F90 00000000:0000 0A 0", "1: 0A00000A:0016 0B00000A:9999 01 0"]
     found = parse_sockets("\n".join([*rows, f"0: {'0' * 32}:0050 {'0' * 32}:0000 0A 0"]), "p")
     assert (found.reachable, found.local, found.evidence.text) == ({80}, {8080}, "[::]:80, 127.0.0.1:8080")
+    assert parse_sockets(f"{rows[0]}\n0: {'0' * 16}FFFF00000100007F:0050 0:0 0A 0", "p").local == {80}
     assert parse_sockets("", "p") is None
 
 

@@ -40,6 +40,7 @@ SECTIONS = {
         "logs": "logs",
         "doctor": "status",
         "history": "history",
+        "mcp": "mcp",
     },
     "Nodes and machines": {
         "node": "node",
@@ -141,10 +142,11 @@ def build_cli() -> click.Group:
     return click.version_option(__version__, prog_name="kajitori")(root)
 
 
-def run() -> int:
+def run(command: click.Command | None = None) -> int:
     """Run a command. Returns the exit code: 0 success, 1 a failure with one clear line on stderr, 2 a usage error."""
     try:
-        build_cli().main(prog_name="kajitori", standalone_mode=False)
+        command = command or build_cli()
+        command.main(prog_name=command.name, standalone_mode=False)
     except CommandError as error:
         click.echo("\n".join(map(printable, f"kajitori: {error}".split("\n"))), err=True)
         return error.exit_code

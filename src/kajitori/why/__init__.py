@@ -3,7 +3,8 @@
 `view` reads the cluster. Each module of `checks` is one rule over that view, declared with `check`; `facts` has what
 several of them share, and `repairs` builds their commands. `objects` applies the checks to an object and those
 that are `related` to it, `scan` to a namespace or the cluster, and `changes` adds the write that preceded a failure.
-`text` renders the results.
+`gate` decides which commands are shown, and `masking` hides credentials. `questions` is the entry for all forms, also
+with the view of `dumps`; `text` and `junit` render the results.
 
 `manifests` tries whether workloads would fit, and `access` explains a denied request. `urls` and `connections` return
 a `Chain`; they share the network's matching code.

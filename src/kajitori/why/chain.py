@@ -51,6 +51,12 @@ class Chain:
         return all(hop.state == "ok" for hop in self.hops)
 
     @property
+    def state(self) -> Literal["healthy", "unknown", "broken"]:
+        if any(hop.state == "broken" for hop in self.hops):
+            return "broken"
+        return "healthy" if self.ok else "unknown"
+
+    @property
     def summary(self) -> str:
         for state, words in (("broken", "fails at"), ("unknown", "could not be checked completely at")):
             for hop in self.hops:

@@ -15,6 +15,7 @@ from kajitori.why.facts.managers import manager_of
 from kajitori.why.facts.references import references_of
 from kajitori.why.facts.status import state_of
 from kajitori.why.gate.review import Proposal, review_fix
+from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import WORKLOADS, is_a
 from kajitori.why.repairs import Command, create, patch, roll_out, template_of
 from kajitori.why.view import Unreadable, View
@@ -35,6 +36,8 @@ async def _add_change(cause: Cause, root: Ref, examined: Explanation, view: View
     if (found := await _change_behind(root, view)) is None:
         return cause
     change, commands = found
+    if change.type == "deleted" and cause.case == "misspelled":  # the name was right
+        cause = replace(cause, command="", risk=str(Risk.GUESS))
     pod = await view.get(core.POD, examined.name, examined.namespace) if examined.kind == "Pod" else None
     subject = (await view.owners(pod))[-1] if pod else None
     mask = await mask_for(pod, view)

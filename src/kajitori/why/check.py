@@ -21,7 +21,7 @@ from kajitori.why.repairs import Command
 from kajitori.why.view import View
 
 _PACKAGE = "kajitori.why.checks"
-_PARAMETER_MAX = 2000
+_PARAMETER_MAX, _EVIDENCE_MAX = 2000, 8000
 
 
 class Rank(IntEnum):
@@ -100,7 +100,7 @@ class Check:
             self.id,
             finding.case,
             parameters,
-            [Evidence(each.source, mask.hide(each.text)) for each in finding.evidence if each.text],
+            [Evidence(each.source, mask.hide(each.text)[:_EVIDENCE_MAX]) for each in finding.evidence if each.text],
             verdict.command,
             finding.root or (Ref.of(subject) if subject else None),
             finding.state,

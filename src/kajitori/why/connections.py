@@ -20,7 +20,12 @@ PROTOCOLS = ("TCP", "UDP", "SCTP")
 
 
 async def explain_connection(
-    client: Client, source: tuple[str, str], target: tuple[str, str], port: str, protocol: str = "TCP"
+    client: Client,
+    source: tuple[str, str],
+    target: tuple[str, str],
+    port: str,
+    protocol: str = "TCP",
+    view: View | None = None,
 ) -> Chain:
     """The pods are given by namespace and name, the port by number or name. Raises WhyError, StatusError and
     Disconnected."""
@@ -43,7 +48,7 @@ async def explain_connection(
         verdicts.append(connection_hops(policies, ends[0], ends[1], (protocol, number)))
     chain.hops += [
         _with_address(pods[0], pairs[0][0]),
-        *await defer_to_plugins(client, verdicts[0], names),
+        *await defer_to_plugins(view or View(client), verdicts[0], names),
         _with_address(pods[1], pairs[0][1]),
     ]
     for (ip, _), hops in zip(pairs[1:], verdicts[1:], strict=True):
@@ -54,10 +59,10 @@ async def explain_connection(
     return chain
 
 
-async def defer_to_plugins(client: Client, hops: list[Hop], namespaces: Sequence[str]) -> list[Hop]:
+async def defer_to_plugins(view: View, hops: list[Hop], namespaces: Sequence[str]) -> list[Hop]:
     """Replaces the verdicts of NetworkPolicies if other policies may overrule them."""
     is_allowed = all(each.state != "broken" for each in hops)
-    if not (others := await find_other_policies(View(client), *namespaces, with_mesh=is_allowed)):
+    if not (others := await find_other_policies(view, *namespaces, with_mesh=is_allowed)):
         return hops
     message = f"other policies also decide, and were not evaluated: {others}"
     return [

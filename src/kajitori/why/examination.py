@@ -22,6 +22,9 @@ from kajitori.why.view import Unreadable, View
 _CHILDREN_MAX, _SCANNED_CHILDREN_MAX, _DEPTH_MAX = 5, 100, 12
 
 
+_MALFORMED = (LookupError, TypeError, AttributeError, ValueError)
+
+
 class Examination:
     """Examines each object once."""
 
@@ -38,7 +41,12 @@ class Examination:
             outer = view.notes, view.has_gaps
             view.notes, view.has_gaps = [], False
             self._path.append(uid)
-            self._done[uid, with_latent] = await self._explain(obj, with_latent)
+            try:
+                found = await self._explain(obj, with_latent)
+            except _MALFORMED as error:  # no server has validated the objects of a dump
+                view.note(f"{Ref.of(obj)} could not be interpreted: {error!r}")
+                found = Explanation(*Ref.of(obj)[1:], summary="is malformed", notes=view.notes, state="unknown")
+            self._done[uid, with_latent] = found
             self._path.pop()
             view.notes, view.has_gaps = outer
         return self._done[uid, with_latent]
@@ -85,7 +93,7 @@ class Examination:
             except NotImplementedError as error:
                 view.note(f"the check {each.id} did not run: {error}")
                 view.has_gaps = True
-            except (LookupError, TypeError, AttributeError, ValueError) as error:  # anyone may write a status
+            except _MALFORMED as error:  # anyone may write a status
                 view.note(f"the check {each.id} could not interpret the object: {error!r}")
                 view.has_gaps = True
         explained = {

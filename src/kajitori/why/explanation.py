@@ -96,7 +96,7 @@ class Cause:
     risk: str = ""
     """The harm that the fix could do, which is why it has no command."""
     owner: str = ""
-    """What manages the object, such as a Helm release, and the fields to change there."""
+    """The manager of the object, such as a Helm release, and the fields to change there."""
 
     def as_symptom(self) -> "Cause":
         """Without its fix, which would not help."""

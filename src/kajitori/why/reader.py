@@ -11,9 +11,8 @@ from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.client.interface import Client
+from kajitori.client.paging import list_all
 from kajitori.why.masking import hide_credentials
-
-_PAGE = 500
 
 
 class NotInDump(Forbidden):
@@ -68,16 +67,8 @@ class Reader:
         self, resource: Resource, namespace: str | None = None, labels: str = "", fields: str = ""
     ) -> list[Object] | None:
         """None without the permission."""
-        found: list[Object] = []
-        token = ""
         try:
-            while True:
-                page = await self.client.list(
-                    resource, namespace, label_selector=labels, field_selector=fields, limit=_PAGE, continue_token=token
-                )
-                found += page.items
-                if not (token := page.continue_token):
-                    return found
+            return await list_all(self.client, resource, namespace, label_selector=labels, field_selector=fields)
         except Forbidden as error:
             self.note(describe_denial(resource, "list", error))
             return None

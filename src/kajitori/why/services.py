@@ -10,7 +10,6 @@ from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.network.envoy.resources.clusters import Backend, Upstream, find_upstream, ready_addresses
 from kajitori.network.policy.documents import Direction
 from kajitori.why.chain import Hop, State
-from kajitori.why.connections import defer_to_plugins
 from kajitori.why.policies import End, policy_hop
 from kajitori.why.reader import Reader
 
@@ -91,7 +90,7 @@ async def _endpoint_hops(
     others = f"; pods that are not ready: {len(pods) - len(serving)}" if pods and len(pods) > len(serving) else ""
     hops = [hop("ok", "Ready", f"ready endpoints: {len(ready)}{others}")]
     if serving:
-        hops += await defer_to_plugins(reader.client, await _policy_hops(reader, serving, client), [namespace])
+        hops += await _policy_hops(reader, serving, client)
     return hops + [_served(reader, pod, port) for pod, port in serving[:_PODS_MAX]]
 
 

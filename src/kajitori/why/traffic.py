@@ -25,7 +25,7 @@ _SEEN = ("NotListening", "CertificateExpired", "CertificateMismatch", "NoCertifi
 
 async def follow_url(view: View, url: str, namespace: str) -> Chain:
     """Raises WhyError, StatusError and Disconnected."""
-    return await _with_causes(await explain_url(view.client, url, namespace), view)
+    return await _with_causes(await explain_url(view.client, url, namespace, view), view)
 
 
 async def follow_connection(
@@ -35,7 +35,7 @@ async def follow_connection(
     is_service = target[0] in ("svc", "service", "services") and not await _exists(view, core.POD, *target)
     namespace = source[0] if is_service else target[0]
     if not is_service and await _exists(view, core.POD, namespace, target[1]):
-        return await explain_connection(view.client, source, target, port, protocol)
+        return await explain_connection(view.client, source, target, port, protocol, view)
     name, other, *_ = *target[1].split("."), ""
     try:
         service = await view.get(core.SERVICE, name, other or namespace)
@@ -56,7 +56,7 @@ async def follow_connection(
         chain.hops += await service_hops(Reader(view.client, chain.notes), Backend(*key_of(service), port), "")
     else:
         number = str(entry.get("targetPort", entry["port"]))
-        direct = await explain_connection(view.client, source, key_of(pods[0]), number, protocol)
+        direct = await explain_connection(view.client, source, key_of(pods[0]), number, protocol, view)
         hop = Hop("Service", *key_of(service), "ok", "Port", f"port {port} leads to port {number} of its pods")
         chain.hops, chain.notes = [direct.hops[0], hop, *direct.hops[1:]], direct.notes
     return await _with_causes(chain, view)

@@ -10,6 +10,7 @@ from kajitori.api.services import load_balancer_addresses
 from kajitori.client.interface import Client
 from kajitori.network.envoy.resources.clusters import Backend, service_named
 from kajitori.why.chain import Chain, Hop
+from kajitori.why.connections import defer_to_plugins
 from kajitori.why.facts.status import status_of
 from kajitori.why.gateway_routes import through_gateways
 from kajitori.why.http_request import HttpRequest
@@ -23,12 +24,20 @@ _FROM_THE_PROXY = "allow the proxy; the built-in one needs an ipBlock with its n
 _PATHS_MAX = 8
 
 
-async def explain_url(client: Client, url: str, namespace: str = "") -> Chain:
+async def explain_url(client: Client, url: str, namespace: str = "", view: View | None = None) -> Chain:
     """`namespace` is searched if the user may not list routes in all namespaces. Raises WhyError, StatusError and
     Disconnected."""
-    request = HttpRequest.of(url)
+    view = view or View(client)
+    chain = await _follow_request(view, HttpRequest.of(url), namespace)
+    if pods := [each for each in chain.hops if each.kind == "Pod" and each.state != "broken"]:
+        at = chain.hops.index(pods[0])
+        chain.hops[at:at] = await defer_to_plugins(view, [], [each.namespace for each in pods])
+    return chain
+
+
+async def _follow_request(view: View, request: HttpRequest, namespace: str) -> Chain:
     chain = Chain(request.url)
-    reader = Reader(client, chain.notes)
+    reader = Reader(view.client, chain.notes)
     domain = await reader.cluster_domain()
     if service := service_named(request.host, domain):
         chain.hops += await service_hops(reader, Backend(*service, str(request.port)), _FROM_A_POD)
@@ -44,7 +53,7 @@ async def explain_url(client: Client, url: str, namespace: str = "") -> Chain:
     routed = [each for each in entrances if each.hops[-1].reason != "NoRule"]
     paths = _paths(request, ingresses)
     is_claimed = paths or any(each.is_specific for each in entrances)
-    if not is_claimed and (backend := await service_at(View(client), request, namespace, has_route=bool(routed))):
+    if not is_claimed and (backend := await service_at(view, request, namespace, has_route=bool(routed))):
         chain.hops += await service_hops(reader, backend, _FROM_A_POD)
         return chain
     if not routed and (paths or not entrances):

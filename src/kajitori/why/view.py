@@ -13,6 +13,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_set
 from kajitori.client.discovery import Discovery, discover
 from kajitori.client.interface import Client, Disconnected
+from kajitori.client.paging import list_all
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.why.exec_stream import Upgrade
 from kajitori.why.kinds import WORKLOADS
@@ -20,7 +21,6 @@ from kajitori.why.masking import hide_credentials
 from kajitori.why.reader import Reader, describe_denial, last_seen
 
 T = TypeVar("T")
-_PAGE = 2000
 _SLOW_READS_S = 60.0
 """After this time, nothing with an allowance is read any more."""
 _OWNERS_MAX = 4
@@ -33,7 +33,8 @@ class Unreadable(Exception):
 
 
 class View:
-    """Without `upgrade`, no command is run in a container. `kubectl` are the first words of the commands in fixes.
+    """Without `upgrade`, no command is run in a container. `kubectl` are the first words of the commands in fixes;
+    without them, no fix has one.
 
     `notes` receives what was not checked, and `has_gaps` says that a check needed it. Both belong to the object that
     is being examined. `failures` has the reads of the whole run that failed for another reason than a permission."""
@@ -48,6 +49,7 @@ class View:
         self.client, self.clock, self.upgrade, self.kubectl = client, clock or SystemClock(), upgrade, kubectl
         self.now_s = self.clock.now()
         self.is_scan = False
+        self.is_offline = False
         self.notes: list[str] = []
         self.has_gaps = False
         self.failures: list[str] = []
@@ -230,15 +232,8 @@ class View:
         return await self.once(("warnings", scope), read)
 
     async def _list(self, resource: Resource, namespace: str, labels: str = "", fields: str = "") -> list[Object]:
-        found, token = list[Object](), ""
         try:
-            while True:
-                page = await self.client.list(
-                    resource, namespace, label_selector=labels, field_selector=fields, limit=_PAGE, continue_token=token
-                )
-                found += page.items
-                if not (token := page.continue_token):
-                    return found
+            return await list_all(self.client, resource, namespace, label_selector=labels, field_selector=fields)
         except (NotFound, MethodNotAllowed):
             return []
         except (StatusError, Disconnected) as error:

@@ -44,6 +44,9 @@ echo REDIS0099 > new.rdb; record redis-version redis-server --dbfilename new.rdb
 FOR=2 record redis-healthy redis-server
 redis-server --bind cache --requirepass made-up > /dev/null &
 
+record redis-argument redis-server --port 1 --requirepass
+FOR=4 record redis-replica redis-server --port 1 --replicaof cache 6379
+
 js localhost 'require("net").connect(6379, "127.0.0.1")'
 js default-host 'new (require("pg").Client)({user: "shop"}).connect()'
 js name 'fetch("http://cahce:6379")'
@@ -59,6 +62,7 @@ py password 'import redis; redis.Redis("cache", retry=None).ping()'
 py database 'import sqlalchemy as s; s.create_engine("postgresql+psycopg2://shop:made-up@db/orders").connect()'
 py socket 'import psycopg2; psycopg2.connect(user="shop")'
 py escape 'import psycopg2; psycopg2.connect("postgres://shop:Made-Up%Word@db")'
+py unset 'import os; int(os.getenv("ORIGINS"))'
 py settings $'from pydantic_settings import BaseSettings\nclass Settings(BaseSettings): database_url: str\nSettings()'
 record python-gunicorn python3 -m gunicorn shop:app
 cat > App.java <<'END'
@@ -75,4 +79,5 @@ record java-localhost java App jdbc:postgresql://localhost/ shop
 record java-password java App jdbc:postgresql://db/ shop
 record java-rule java App jdbc:postgresql://db/ other
 record java-option java -Xmx512Mi App
+record java-agent java -javaagent:/srv/agent.jar App
 echo '==> postgres-healthy 124'; cat pg.log

@@ -5,6 +5,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from kajitori.client.overrides import Overrides
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UpOptions:
@@ -73,6 +75,11 @@ class WhyOptions:
     namespace: str
     may_exec: bool = False
     """Whether `why` may read the listening ports in containers."""
+    overrides: Overrides = field(default_factory=Overrides)
+    is_kubectl: bool = False
+    """Whether the cluster is selected as kubectl does it, without regard to the data directory."""
+    has_other_shell: bool = False
+    """Whether the commands of fixes are run in another environment, so that they must name the kubeconfig."""
 
 
 @dataclass(frozen=True, slots=True)

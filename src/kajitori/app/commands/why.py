@@ -4,93 +4,123 @@ import asyncio
 import os
 import sys
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TypeVar
 
 from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.manifests import objects_in
 from kajitori.api.meta import Object
+from kajitori.api.times import timestamp
 from kajitori.api.yaml_documents import YamlError
 from kajitori.app.commands.options import WhyOptions
 from kajitori.client.interface import Client, Disconnected
-from kajitori.client.kubeconfig import ClusterAccess, Impersonation, KubeconfigError, read_user_kubeconfig
-from kajitori.client.transport import Transport, TransportSettings
+from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_user_kubeconfig
+from kajitori.client.transport import TransportSettings
 from kajitori.client.user_transport import UserTransport
 from kajitori.client.verbs import WireClient
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.errors import CommandError
-from kajitori.why.access import explain_request
-from kajitori.why.chain import Chain
-from kajitori.why.explanation import Explanation, WhyError
-from kajitori.why.facts.rbac import Request
-from kajitori.why.manifests import explain_manifests
-from kajitori.why.objects import explain_object
-from kajitori.why.scan import Scan, scan
-from kajitori.why.traffic import follow_connection, follow_url
+from kajitori.why.dumps import DumpView
+from kajitori.why.explanation import WhyError
+from kajitori.why.masking import hide_credentials
+from kajitori.why.questions import EXIT_READ_FAILED, Question, Response, respond
+from kajitori.why.reader import NotInDump
 from kajitori.why.view import View
 
 T = TypeVar("T")
 
 
-def why(options: WhyOptions, kind: str, name: str) -> Explanation:
-    return _examine(options, lambda view, namespace: explain_object(view, kind, name, namespace))
+class ReadFailed(CommandError):
+    """The state of the cluster is unknown."""
+
+    exit_code = EXIT_READ_FAILED
 
 
-def why_scan(options: WhyOptions, *, all_namespaces: bool) -> Scan:
-    return _examine(options, lambda view, namespace: scan(view, "" if all_namespaces else namespace))
+def ask_cluster(options: WhyOptions, question: Question, files: Sequence[Path] = ()) -> Response:
+    """Raises CommandError and BadArguments."""
+    manifests = _read_manifests(files, question.namespace)
+    groups = options.overrides.as_groups
+    if question.request and question.user:  # the user in question may rarely read the roles
+        own = replace(options.overrides, as_uid="", as_groups=(), as_user_extra=())
+        options = replace(options, user="", overrides=own)
 
-
-def why_url(options: WhyOptions, url: str) -> Chain:
-    return _examine(options, lambda view, namespace: follow_url(view, url, namespace))
-
-
-def why_connection(options: WhyOptions, source: str, target: tuple[str, str], port: str, protocol: str) -> Chain:
-    return _examine(
-        options, lambda view, own: follow_connection(view, (own, source), (target[0] or own, target[1]), port, protocol)
-    )
-
-
-def why_denied(options: WhyOptions, request: Request, *, all_namespaces: bool) -> Explanation:
-    """`--as` names the user in question. The roles are read without it, because that user rarely may."""
-
-    def ask(view: View, namespace: str) -> Awaitable[Explanation]:
-        own = replace(request, user=options.user, namespace="" if all_namespaces else namespace)
-        return explain_request(view, request if request.user else own)
-
-    return _examine(replace(options, user=""), ask)
-
-
-def _examine(options: WhyOptions, question: Callable[[View, str], Awaitable[T]]) -> T:
-    def ask(transport: Transport, namespace: str) -> Awaitable[T]:
+    async def ask(transport: UserTransport, namespace: str) -> Response:
         upgrade = transport.upgrade if options.may_exec else None
-        return question(View(WireClient(transport), upgrade=upgrade, kubectl=_kubectl(options)), namespace)
+        view = View(WireClient(transport), upgrade=upgrade, kubectl=_kubectl(options))
+        return await _respond(question, view, namespace, manifests, groups)
 
     return _connected(options, ask)
 
 
+def ask_dump(path: Path, question: Question) -> Response:
+    """Without a namespace, a scan covers the whole dump. Raises CommandError and BadArguments."""
+    from kajitori.clone.files import read_dump  # slow to import
+    from kajitori.clone.source import CloneError
+
+    try:
+        dump = read_dump(path, with_logs=True)
+        view = DumpView(dump)
+        if question.is_scan:
+            view.verify_scope(question.namespace)
+        response = asyncio.run(_respond(question, view, "" if question.is_scan else "default"))
+    except NotInDump as error:
+        raise CommandError(f"{path} does not cover this kind in this namespace: check -n") from error
+    except (CloneError, WhyError, StatusError) as error:
+        raise CommandError(str(error)) from error
+    if not isinstance(response.result, list):
+        counts = f"objects: {len(dump.objects)}, logs: {len(dump.logs)}, skipped: {len(dump.skipped)}"
+        response.result.notes.insert(0, f"the dump was examined as of {timestamp(view.now_s)} ({counts})")
+    return response
+
+
+async def _respond(
+    question: Question, view: View, namespace: str, manifests: Sequence[Object] = (), groups: tuple[str, ...] = ()
+) -> Response:
+    try:
+        return await respond(question, view, namespace, manifests, groups)
+    except Unauthorized as error:
+        raise ReadFailed("the state is unknown: the server rejected the credentials: renew them") from error
+    except Disconnected as error:
+        raise ReadFailed(f"the state is unknown: {error}: check that the cluster is running and reachable") from error
+    except (StatusError, WhyError) as error:
+        is_failure = isinstance(error, StatusError) and (error.status_code >= 500 or error.status_code in (410, 429))
+        if is_failure or view.failures:
+            raise ReadFailed(f"the state is unknown: {hide_credentials(str(error))}") from error
+        raise
+
+
 def _kubectl(options: WhyOptions) -> list[str]:
-    """The command of a fix must reach the cluster that was examined. Only $KUBECONFIG can name several files, and
-    kubectl then reads them by itself."""
-    files = kubeconfig_files(options)
+    """The command of a fix must reach the cluster that was examined; empty if that would show a credential. Only
+    $KUBECONFIG can name several files."""
+    given = asdict(options.overrides)
+    if given["token"] or given["password"] or "@" in given["proxy_url"] + given["server"]:
+        return []
+    files = [str(each.absolute()) for each in kubeconfig_files(options)]
     is_listed = os.environ.get("KUBECONFIG") and not options.kubeconfig and not options.is_data_dir_explicit
-    is_usual = is_listed or (not os.environ.get("KUBECONFIG") and files == [Path.home() / ".kube" / "config"])
-    flags = {"kubeconfig": "" if is_usual else files[0].absolute(), "context": options.context, "as": options.user}
-    return ["kubectl", *(f"--{name}={value}" for name, value in flags.items() if value)]
+    is_usual = is_listed or (not os.environ.get("KUBECONFIG") and files == [str(Path.home() / ".kube" / "config")])
+    files = [] if is_usual and not options.has_other_shell else files
+    words = ["env", f"KUBECONFIG={os.pathsep.join(files)}", "kubectl"] if len(files) > 1 else ["kubectl"]
+    del given["request_timeout_s"]
+    flags = {"kubeconfig": files[0] if len(files) == 1 else "", "context": options.context, "as": options.user}
+    for name, value in (flags | {"as_group": given.pop("as_groups")} | given).items():
+        values = value if isinstance(value, tuple) else ["true" if value is True else value]
+        words += [f"--{name.replace('_', '-')}={each}" for each in values if each]
+    return words
 
 
 def user_access(options: WhyOptions) -> ClusterAccess:
-    access = read_user_kubeconfig(kubeconfig_files(options), options.context)
-    return replace(access, impersonated=Impersonation(options.user)) if options.user else access
+    overrides = replace(options.overrides, as_user=options.user)
+    return read_user_kubeconfig(kubeconfig_files(options), options.context, overrides)
 
 
-def why_manifests(options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
+def _read_manifests(files: Sequence[Path], namespace: str) -> list[Object]:
     objects = [obj for file in files for obj in _read(file)]
     for obj in objects:
-        if options.namespace and (own := obj["metadata"].get("namespace")) and own != options.namespace:
+        if namespace and (own := obj["metadata"].get("namespace")) and own != namespace:
             raise CommandError(f"{obj['kind']} {obj['metadata']['name']} is in the namespace {own}: leave out -n")
-    return query_cluster(options, lambda client, namespace: explain_manifests(client, objects, namespace))
+    return objects
 
 
 def _read(file: Path) -> list[Object]:
@@ -109,8 +139,9 @@ def kubeconfig_files(options: WhyOptions) -> list[Path]:
     elif listed:
         candidates = [Path(each) for each in listed.split(os.pathsep) if each]
     else:
-        candidates = [own if os.access(own, os.R_OK) else Path.home() / ".kube" / "config"]
-    if found := [path for path in candidates if os.access(path, os.F_OK)]:
+        candidates = [own if not options.is_kubectl and os.access(own, os.R_OK) else Path.home() / ".kube" / "config"]
+    found = [path for path in candidates if os.access(path, os.F_OK)]
+    if found or (options.overrides.server and not options.is_data_dir_explicit):
         return found
     missing = ", ".join(map(str, candidates))
     raise CommandError(f"found no kubeconfig ({missing}): give --kubeconfig, or start a cluster with `kajitori up`")
@@ -120,7 +151,7 @@ def query_cluster(options: WhyOptions, question: Callable[[Client, str], Awaitab
     return _connected(options, lambda transport, namespace: question(WireClient(transport), namespace))
 
 
-def _connected(options: WhyOptions, question: Callable[[Transport, str], Awaitable[T]]) -> T:
+def _connected(options: WhyOptions, question: Callable[[UserTransport, str], Awaitable[T]]) -> T:
     async def ask(namespace: str) -> T:
         try:
             return await question(transport, namespace)

@@ -1,17 +1,23 @@
 """`kajitori why`."""
 
 import sys
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import click
 
+from kajitori.app.commands.options import WhyOptions
+from kajitori.app.flags.table import SectionOption
 from kajitori.cli.help import Command
-from kajitori.cli.options.selection import select_access
-from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options
+from kajitori.cli.options.connection import connection_options, read_overrides
+from kajitori.cli.options.selection import select_access, selection
+from kajitori.cli.options.shared import data_dir_option, user_kubeconfig_options
 from kajitori.cli.output import print_json
+from kajitori.client.overrides import Overrides
 
-_EXAMPLES = (
+EXAMPLES = (
     "kajitori why -A                    # everything that is broken, by root cause",
     "kajitori why pod/web-0 -n shop     # why is it pending, or why does it run on this node?",
     "kajitori why deployment/web        # follow a workload down to the cause",
@@ -19,10 +25,22 @@ _EXAMPLES = (
     "kajitori why http://shop.test/api  # follow a URL to its pods",
     "kajitori why pod/web-0 --to db/pg-0:5432   # does a NetworkPolicy block this?",
     "kajitori why can-i list pods --as jane     # which binding is missing?",
+    "kajitori why --from support-bundle.tar.gz  # examine a dump offline",
 )
 
 
-@click.command(cls=Command, examples=_EXAMPLES)
+def _filter_option(*names: str, metavar: str, text: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    return click.option(
+        *names,
+        cls=SectionOption,
+        section="Findings of a scan",
+        multiple=True,
+        metavar=metavar,
+        help=f"{text} Repeatable.",
+    )
+
+
+@click.command(cls=Command, examples=EXAMPLES)
 @click.argument("words", nargs=-1, metavar="[KIND/NAME | URL | can-i VERB RESOURCE]")
 @click.option(
     "-f",
@@ -49,84 +67,106 @@ _EXAMPLES = (
 @click.option("-A", "--all-namespaces", is_flag=True, help="Scan the whole cluster.")
 @click.option("--exit-code", is_flag=True, help="Exit with 1 unless the result is ok, as a scan always does.")
 @click.option("--no-exec", is_flag=True, help="Do not run cat in containers to read their listening ports.")
-@output_option
+@click.option(
+    "--from",
+    "dump",
+    type=click.Path(path_type=Path, exists=True),
+    metavar="DUMP",
+    help="Examine a support bundle, must-gather or cluster-info dump instead of a cluster.",
+)
+@click.option(
+    "--fail-on",
+    type=click.Choice(("progressing", "unknown", "broken", "never")),
+    metavar="LEVEL",
+    help="Exit with 1 from this state on: progressing, unknown, broken or never. [default: unknown for a scan]",
+)
+@click.option(
+    "-o",
+    "--output",
+    type=click.Choice(("text", "json", "junit")),
+    default="text",
+    metavar="FORMAT",
+    help="Output format: text, json or, for a scan, junit. [default: text]",
+)
+@_filter_option("--check", metavar="ID[/CASE]", text="Only those of this check.")
+@_filter_option("--kind", metavar="KIND", text="Only those that concern this kind.")
+@_filter_option("-l", "--selector", metavar="LABELS", text="Only those of objects with these labels.")
+@_filter_option("--ignore-check", metavar="ID[/CASE]", text="Ignore a check.")
+@_filter_option("--ignore-kind", metavar="KIND", text="Ignore a kind.")
+@_filter_option("--ignore-selector", metavar="LABELS", text="Ignore objects with these labels.")
 @user_kubeconfig_options
 @data_dir_option
-def why(
+@connection_options
+def why(*, data_dir: Path, kubeconfig: Path | None, context_name: str, user: str, namespace: str, **flags: Any) -> None:
+    """Find the root cause of what is broken, and a fix.
+
+    Without an argument, list the findings of a namespace; the exit code is then 1 if there are any, and 3 if a read
+    failed. KIND is any kind, as for kubectl; a name without a kind is that of a pod. With a URL or --to, explain
+    where traffic goes and what blocks it. With can-i, or with the text of a Forbidden error, explain a denied request.
+    """
+    print_response(select_access(data_dir, kubeconfig, context_name, user, namespace), **flags)
+
+
+def print_response(
+    options: WhyOptions,
     *,
     words: tuple[str, ...],
     files: tuple[Path, ...],
     to: str,
     protocol: str | None,
-    namespace: str,
     all_namespaces: bool,
     exit_code: bool,
     no_exec: bool,
+    dump: Path | None,
+    fail_on: str | None,
     output: str,
-    kubeconfig: Path | None,
-    context_name: str,
-    user: str,
-    data_dir: Path,
+    **filters: tuple[str, ...],
 ) -> None:
-    """Find the root cause of what is broken, and a fix.
+    from kajitori.app.commands.why import ask_cluster, ask_dump
+    from kajitori.why.arguments import BadArguments
+    from kajitori.why.filters import Criteria
+    from kajitori.why.junit import render_junit
+    from kajitori.why.questions import Question
+    from kajitori.why.scan import Scan
 
-    Without an argument, list the findings of a namespace; the exit code is then 1 if there are any, or if not all could
-    be checked. KIND is any kind, as for kubectl; a name without a kind is that of a pod. With a URL or --to, explain
-    where traffic goes and what blocks it. With can-i, or with the text of a Forbidden error, explain a denied request.
-    """
-    from kajitori.why.arguments import BadArguments, checked_request, connection, kind_and_name
-    from kajitori.why.text import render, render_scan
-
-    options = replace(select_access(data_dir, kubeconfig, context_name, user, namespace), may_exec=not no_exec)
+    options = replace(options, may_exec=not no_exec, overrides=read_overrides())
     try:
-        request = checked_request(
-            words,
+        question = Question(
+            words=words,
             has_files=bool(files),
             to=to,
             protocol=protocol or "",
-            user=user,
-            namespace=namespace,
+            user=options.user,
+            namespace=options.namespace,
             all_namespaces=all_namespaces,
+            select=Criteria(_split(filters["check"]), _split(filters["kind"]), filters["selector"]),
+            ignore=Criteria(
+                _split(filters["ignore_check"]), _split(filters["ignore_kind"]), filters["ignore_selector"]
+            ),
         )
-        route = connection(words, to) if to else None
-        is_url = len(words) == 1 and "://" in words[0] and not request
-        subject = kind_and_name(words) if words and not (request or is_url) else ("", "")
+        if output == "junit" and not question.is_scan:
+            raise BadArguments("-o junit is for a scan: leave out the object")
+        if dump and (files or question.request or _names_cluster(options)):
+            raise BadArguments("--from uses no cluster: leave out -f, can-i and the options of a connection")
+        response = ask_dump(dump, question) if dump else ask_cluster(options, question, files)
     except BadArguments as error:
         raise click.UsageError(str(error)) from None
-    if route or is_url:
-        if route:
-            from kajitori.app.commands.why import why_connection
-
-            chain = why_connection(options, *route, protocol or "TCP")
-        else:
-            from kajitori.app.commands.why import why_url
-
-            chain = why_url(options, words[0])
-        text, document = chain.text(), chain.document()
-    elif files:
-        from kajitori.app.commands.why import why_manifests
-
-        found = why_manifests(options, files)
-        text = "\n\n".join(map(render, found))
-        document = {"ok": all(each.ok for each in found), "items": [each.document() for each in found]}
-    elif words:
-        if request:
-            from kajitori.app.commands.why import why_denied
-
-            one = why_denied(options, request, all_namespaces=all_namespaces)
-        else:
-            from kajitori.app.commands.why import why as run_why
-
-            one = run_why(options, *subject)
-        text, document = render(one), one.document()
+    level = fail_on or ("unknown" if question.is_scan else "progressing" if exit_code else "never")
+    if output == "json":
+        print_json(response.document())
+    elif output == "junit" and isinstance(response.result, Scan):
+        click.echo(render_junit(response.result, level))
     else:
-        from kajitori.app.commands.why import why_scan
+        click.echo(response.text())
+    if code := response.exit_code(level):
+        sys.exit(code)
 
-        scan = why_scan(options, all_namespaces=all_namespaces)
-        text, document, exit_code = render_scan(scan), scan.document(), True
-    if output == "text":
-        click.echo(text)
-    else:
-        print_json(document)
-    if exit_code and not document["ok"]:
-        sys.exit(1)
+
+def _split(values: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(word for each in values for word in each.split(","))
+
+
+def _names_cluster(options: WhyOptions) -> bool:
+    return any(
+        (selection().has_option, options.kubeconfig, options.context, options.user, options.overrides != Overrides())
+    )

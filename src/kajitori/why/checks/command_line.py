@@ -46,7 +46,7 @@ async def find(pod: Object, view: View) -> Findings:
             continue
         case, word, meant = _mistake(words, failure.line, has_command=bool(each.spec.get("command")))
         if case:
-            evidence = [Evidence("command and args", shlex.join(words)[:400]), failure.evidence]
+            evidence = [Evidence("command and args", shlex.join(words)), failure.evidence]
             commands = await each.edit(view, partial(_set, meant)) if meant and each.spec.get("command") else []
             yield Finding(case, {"container": each.name, "word": word}, evidence, commands)
 

@@ -42,7 +42,7 @@ async def find(pod: Object, view: View) -> Findings:
     for each in (each for each in every if each.is_running and not each.failure(view.now_s)):
         if each.is_init:
             log = await log_of(each, view)
-            command = Evidence("command", " ".join(each.words)[:400])
+            command = Evidence("command", " ".join(each.words))
             about = {"container": each.name, "gist": f": {log.gist}" if log.gist else ""}
             yield Finding(
                 "init",

@@ -57,7 +57,7 @@ _FIX = "grant it with a new role and binding, or correct {binding}"
 async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
         log = await log_of(each, view)
-        lines = log.unresolved(DENIAL) if view.is_scan and not each.is_troubled(view.now_s) else log.lines
+        lines = log.find_errors(DENIAL, only_unresolved=view.is_scan and not each.is_troubled(view.now_s))
         matches = {e.group("verb", "resource"): e for e in filter(None, map(DENIAL.search, lines))}
         for match in list(matches.values())[-_DENIALS_MAX:]:
             if finding := await _of_request(pod, Request.of(match), view):
@@ -116,8 +116,8 @@ async def _compare_binding(binding: Object, request: Request, view: View) -> Asy
     applies = namespace_of(binding) in ("", request.namespace)
     name = request.subject["name"]
     # Every namespace has an account named default.
-    is_telling = name != "default" or namespace_of(binding)
-    alike = [each for each in binding.get("subjects") or () if is_telling and is_typo(each["name"], name)]
+    is_distinctive = name != "default" or namespace_of(binding)
+    alike = [each for each in binding.get("subjects") or () if is_distinctive and is_typo(each["name"], name)]
     if not is_own and not (alike and applies):
         return
     role = await role_of(binding, view)

@@ -187,7 +187,7 @@ async def _read_error(probe: _Probe, view: View) -> Finding:
 
 
 async def _has_one_worker(container: Container, view: View) -> bool:
-    """By default, gunicorn serves one request at a time."""
+    """A default gunicorn serves one request at a time."""
     if text := "\n".join((await log_of(container, view)).lines).partition("Using worker: ")[2]:
         return text.startswith("sync") and text.count("Booting worker") - text.count("WORKER TIMEOUT") <= 1
     command = " ".join(container.words)

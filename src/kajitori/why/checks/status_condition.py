@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator
+from itertools import islice
 
 from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import core
@@ -15,15 +16,24 @@ from kajitori.why.kinds import WORKLOADS, is_a, is_custom
 from kajitori.why.view import View
 
 _GOOD = re.compile(
-    r"(Ready|Available|Established|Accepted|Programmed|ResolvedRefs|Synced|Healthy|Succeeded|Reconciled|AbleToScale|Valid)$"
+    r"(Ready|Available|Established|Accepted|Programmed|ResolvedRefs|Synced|Healthy|Succeeded|Reconciled"
+    r"|AbleToScale|Valid|Admitted|ReconcileSuccess)$"
 )
 _BAD = re.compile(
-    r"(Failed|Failing|Failure|Error|Degraded|Stalled|Denied|Conflicted|Pressure|Unavailable|NotReady|Deadlock|Invalid"
-    r"|InvalidSpec|Unhealthy|Problem|ReadonlyFilesystem)$"
+    r"^Failed|^(?!Not?[A-Z](?!eady)).*(Failed|Failing|Failure|Error|Degraded|Stalled|Denied|Conflicted|Pressure"
+    r"|Unavailable|NotReady|Deadlock|Invalid|InvalidSpec|Unhealthy|Problem|ReadonlyFilesystem)$"
 )
 _BAD_REASON = re.compile(r"(?<!No)(?<!Not)(Fail|Error|Invalid|NotFound|Denied|Exceeded)")
 """For a condition of any other type."""
-_BAD_PHASE = re.compile(r"(?i)fail|error|degraded|lost|unhealthy|invalid|crash")
+_IDLE_REASON = re.compile(r"Paused|Suspended|Stopped|Disabled|Hibernat|NoTraffic|ScaledToZero|VMINotExists")
+_BAD_PHASE = re.compile(
+    r"(?i)^(?!no).*(fail(?!over)|error|degraded|lost|unhealthy|invalid|crash|rejected)|^(red|HEALTH_ERR|NonCompliant)$"
+)
+_DOUBTFUL_PHASE = re.compile(r"(?i)warning|HEALTH_WARN")
+_STATE_FIELD = re.compile(r"(?i)(phase|state|status|health|compliant)$")
+_PAST = re.compile(r"(?i)conditions|history|previous|^last|^nodes$|operationState|spec$")
+"""The parts of a status that do not describe the object's present."""
+_DEPTH_MAX, _FIELDS_MAX = 3, 3
 _OPEN_PHASE = re.compile(r"(?i)pending|creating|provisioning|initializing|progressing|waiting|unknown")
 _GATEWAY_DEFAULT = "Waiting for controller"
 """The CRDs of the Gateway API put this into a new object."""
@@ -56,23 +66,21 @@ async def find(obj: Object, view: View) -> Findings:
     if is_a(obj, core.POD, core.SERVICE, core.PERSISTENT_VOLUME_CLAIM, *WORKLOADS):  # these have checks of their own
         return
     status, created = status_of(obj), obj["metadata"].get("creationTimestamp")
-    holders = [status, *(e for key in ("parents", "listeners", "ancestors") for e in _documents(status.get(key)))]
+    holders = [
+        status,
+        *(e for key in ("parents", "listeners", "ancestors", "ingress") for e in _documents(status.get(key))),
+    ]
     conditions = [each for holder in holders for each in _documents(holder.get("conditions"))]
     if conditions and all(each.get("message") == _GATEWAY_DEFAULT for each in conditions):
         yield Finding("unobserved", state=state_since(created, view.now_s), is_symptom=True)
         return
+    is_up = any(each.get("type") in ("Ready", "Available") and each.get("status") == "True" for each in conditions)
     for each in conditions:
-        kind, value = str(each.get("type")), str(each.get("status"))
-        is_bad = value == "True" if _BAD.search(kind) else bool(_GOOD.search(kind)) and value != "True"
-        is_bad |= (
-            is_custom(Ref.of(obj).group) and not _BAD.search(kind) and bool(_BAD_REASON.search(str(each.get("reason"))))
-        )
-        if is_bad and not (is_a(obj, core.NODE) and kind == "Ready"):
-            about = {"type": kind, "status": value, "error": each.get("message") or each.get("reason") or "no message"}
-            state = state_since(each.get("lastTransitionTime"), view.now_s) if value == "Unknown" else "broken"
-            case = "pressure" if is_a(obj, core.NODE) and kind.endswith("Pressure") else "condition"
-            yield Finding(case, about, reason=str(each.get("reason") or kind), state=state, is_symptom=True)
+        if found := _of_condition(obj, each, view.now_s, is_up=is_up):
+            yield found
     for finding in _of_fields(status, state_since(created, view.now_s, RECENT_S)):
+        yield finding
+    for finding in islice(_find_bad_states(status), _FIELDS_MAX):
         yield finding
     observed = status.get("observedGeneration")
     is_behind = isinstance(observed, int) and observed < obj["metadata"].get("generation", 0)
@@ -84,22 +92,56 @@ async def find(obj: Object, view: View) -> Findings:
         yield Finding("no_operator", state="unknown", is_symptom=True)
 
 
+def _of_condition(obj: Object, condition: Object, now_s: float, *, is_up: bool) -> Finding | None:
+    """With `is_up`, the object reports that it works, so another condition may be about an optional feature."""
+    kind, value, reason = (str(condition.get(name) or "") for name in ("type", "status", "reason"))
+    if _BAD.search(kind):
+        is_bad = value == "True"
+    else:
+        is_unmet = _GOOD.search(kind) and value != "True"
+        is_bad = bool(is_unmet or (is_custom(Ref.of(obj).group) and _BAD_REASON.search(reason)))
+    if not is_bad or (is_a(obj, core.NODE) and kind == "Ready"):
+        return None
+    is_vital = _BAD.search(kind) or _GOOD.fullmatch(kind) or kind == "Progressing" or is_a(obj, core.NODE)
+    spec = obj["spec"] if isinstance(obj.get("spec"), dict) else {}
+    is_idle = _IDLE_REASON.search(reason) or spec.get("replicas") == 0 or spec.get("suspend") is True
+    return Finding(
+        "pressure" if is_a(obj, core.NODE) and kind.endswith("Pressure") else "condition",
+        {"type": kind, "status": value or "False", "error": condition.get("message") or reason or "no message"},
+        reason=reason or kind,
+        state=state_since(condition.get("lastTransitionTime"), now_s) if value == "Unknown" else "broken",
+        is_symptom=True,
+        is_latent=bool(is_idle or condition.get("severity") == "Info" or (is_up and not is_vital)),
+    )
+
+
+def _find_bad_states(holder: Object, path: tuple[str, ...] = ()) -> Iterator[Finding]:
+    """Fields such as `health: red`, also those of the object's parts."""
+    error = holder.get("message") or holder.get("reason") or holder.get("errorMessage")
+    for key, value in holder.items():
+        if isinstance(value, str) and _STATE_FIELD.search(key) and not key.startswith("previous"):
+            about = {"field": ".".join((*path, key)), "phase": value, "error": f": {error}" if error else ""}
+            if (is_bad := _BAD_PHASE.search(value)) or _DOUBTFUL_PHASE.fullmatch(value):
+                reason = value if value.isidentifier() else "Error"
+                yield Finding("phase", about, reason=reason, state="broken" if is_bad else "unknown", is_symptom=True)
+        elif len(path) < _DEPTH_MAX and not _PAST.search(key):
+            for each in _documents(value if isinstance(value, list) else [value]):
+                yield from _find_bad_states(each, (*path, key))
+
+
 def _of_fields(status: Object, open_state: State) -> Iterator[Finding]:
     """The fields with which operators commonly report without conditions."""
     for key in ("phase", "state", "status", "health"):
         holder = status[key] if isinstance(status.get(key), dict) else {**status, "status": status.get(key)}
-        if isinstance(value := holder.get("status"), str) and (
-            _BAD_PHASE.search(value) or _OPEN_PHASE.fullmatch(value)
-        ):
+        if isinstance(value := holder.get("status"), str) and _OPEN_PHASE.fullmatch(value):
             error = holder.get("message") or holder.get("reason")
             about = {"field": key, "phase": value, "error": f": {error}" if error else ""}
-            state = "broken" if _BAD_PHASE.search(value) else open_state
-            yield Finding("phase", about, reason=value, state=state, is_symptom=True)
+            yield Finding("phase", about, reason=value, state=open_state, is_symptom=True)
     for key in ("error", "lastError", "errorMessage", "failureMessage"):
         if error := status[key].get("message") if isinstance(status.get(key), dict) else status.get(key):
             yield Finding("phase", {"field": key, "phase": "set", "error": f": {error}"}, reason="Error")
             return
-    for key in (each for each in ("ready", "readyToUse") if status.get(each) is False):
+    for key in (each for each in ("ready", "readyToUse", "healthy") if status.get(each) is False):
         about = {"field": key, "phase": "false", "error": f": {status['message']}" if status.get("message") else ""}
         yield Finding("phase", about, reason="NotReady", state=open_state, is_symptom=True)
 

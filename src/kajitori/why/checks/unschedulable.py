@@ -78,7 +78,7 @@ async def find(pod: Object, view: View) -> Findings:
 
 
 async def _ask_autoscaler(pod: Object, error: str, view: View) -> Finding | None:
-    """What a node autoscaler has last reported on the pod."""
+    """The last report of a node autoscaler on the pod."""
     for event in await view.events(pod):
         source = event.get("reportingComponent") or (event.get("source") or {}).get("component") or ""
         if event.get("reason") in _SCALING:

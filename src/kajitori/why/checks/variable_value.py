@@ -14,6 +14,7 @@ from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.view import View
 
+_QUOTED = re.compile(r"""(["'])\S+\1| +\S+ *|\S+ +""")
 _REJECTION = re.compile(r"(?i)invalid|pars(e|ing)|format|convert|unknown|unsupported|not (a )?valid")
 
 
@@ -29,6 +30,11 @@ _REJECTION = re.compile(r"(?i)invalid|pars(e|ing)|format|convert|unknown|unsuppo
         "BadValue",
         "the variable {variable} of container {container} is still base64, so {source} may have it encoded twice",
         "put the plain value into stringData, or encode it once for data; then restart the pod",
+    ),
+    quoted=Text(
+        "BadValue",
+        "the variable {variable} of container {container} has quotes or spaces around its value",
+        "remove them, and restart the pod",
     ),
     rejected=Text(
         "BadValue",
@@ -54,10 +60,14 @@ async def find(pod: Object, view: View) -> Findings:
                 yield Finding(
                     "newline" if has_newline else "encoded", about, [failure.evidence], root=Ref.of(source), state=state
                 )
+            elif _QUOTED.fullmatch(value) and (
+                value in failure.line or (failure.known == "credentials" and "PASS" in name)
+            ):
+                yield Finding("quoted", {"container": each.name, "variable": name}, [failure.evidence], state=state)
             elif (
                 value
                 and "$" not in value  # unexpanded-variable reports those
-                and not failure.known
+                and failure.known in ("", "syntax", "option")
                 and _REJECTION.search(failure.line)
                 and any(f"{e}{value}{e}" in failure.line for e in "'\"")
             ):

@@ -30,7 +30,8 @@ _CALL = re.compile(
 _UNRESOLVED = re.compile(
     r"(?:lookup(?= \S+(?: on \S+:\d|: (?i:no such|temporary|try again|i/o|server mis)))|ENOTFOUND|EAI_AGAIN|bad address"
     r"|translate host name|can't (?:resolve|find)|in upstream|UnknownHostException:|Error -[235] connecting to"
-    r"|(?:not|to) resolve(?: host:| host(?= ['\"])|(?= ['\"]))|getaddrinfo for|[Uu]nknown (?:MySQL server )?host(?= (?:['\"]|\S+$))) "
+    r"|(?:not|to) resolve(?: host:| host(?= ['\"])|(?= ['\"]))|getaddrinfo for"
+    r"|[Uu]nknown (?:MySQL server )?host(?= (?:['\"]|\S+$))) "
     rf"['\"]?{_HOST.replace(':-]', '-]')}(?!://)"
 )
 UNRESOLVABLE = re.compile(
@@ -38,7 +39,7 @@ UNRESOLVABLE = re.compile(
 )
 _LOGGED = re.compile(r"(?<![\w.-])(?P<host>[a-z0-9][a-z0-9.-]{0,250}):(?P<port>\d{2,5})\b|\((?P<ip>[\d.]{7,15})\)")
 _APART = re.compile(r"""['"](?: \([\w.:]+\))?, port[ =](?=\d)""")
-"""What libpq and urllib3 print between a host and its port."""
+"""The text that libpq and urllib3 print between a host and its port."""
 _IDENTIFIER = re.compile(r"(?i)--[\w-]{0,60}(?:issuer|audiences?|jwks-uri)[= ]\S+")
 """A URL that is only a name."""
 _DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -137,7 +138,7 @@ async def _of_container(container: Container, view: View) -> list[Address]:
 
 def _find_network_errors(container: Container, log: Log, view: View) -> list[str]:
     """In a scan, those of a ready container count only if they go on."""
-    errors = log.unresolved(NETWORK_ERROR)
+    errors = log.find_errors(NETWORK_ERROR, only_unresolved=not container.is_troubled(view.now_s))
     if not errors or not view.is_scan or container.is_troubled(view.now_s):
         return errors
     signs = (errors[-1].strip() in log.statements[-2:], len(errors) >= REPEATED)

@@ -40,10 +40,51 @@ KNOWN_ERRORS = {
         "it may not bind its port",
         "listen on a port above 1023, or set the sysctl net.ipv4.ip_unprivileged_port_start",
     ),
+    "no_password": KnownError(
+        r"no password (supplied|was provided)|client password must be|using password: NO",
+        "it sends no password",
+        "set the variable from which it reads the password",
+    ),
+    "scheme": KnownError(
+        r"No suitable driver|sqlalchemy\.dialects:|(Invalid|Missing)Schema"
+        r"|(?i:unsupported protocol|invalid URL prefix)",
+        "a URL lacks the scheme that its client expects",
+        "correct the scheme, such as http://, postgresql:// or jdbc:postgresql://, or add its driver",
+    ),
+    "port_number": KnownError(
+        r"ERR_SOCKET_BAD_PORT|Port could not be cast",
+        "a port is not a number",
+        "set its variable; for a Service NAME, the kubelet sets NAME_PORT to a tcp:// URL",
+    ),
+    "undefined": KnownError(
+        r"(from|ENOTFOUND|EAI_AGAIN|URL|host name) \W?(undefined|None)\b",
+        "it builds an address from a variable that is not set",
+        "compare the variables that it reads with the container's env",
+    ),
+    "resolver": KnownError(
+        r"no resolver defined",
+        "nginx has no resolver for a name in a variable",
+        "add a resolver directive with the cluster's DNS, and use the Service's full name",
+    ),
+    "index": KnownError(
+        r"directory index of .{1,200} is forbidden",
+        "its web root has no index file",
+        "put the files there; a volume at that path hides those of the image",
+    ),
+    "runtime": KnownError(
+        r"UnsupportedClassVersionError|GLIBC\w*_[\d.]+' not found|NODE_MODULE_VERSION",
+        "it was built for another version of its runtime",
+        "build and run it on the same base image",
+    ),
+    "not_initialized": KnownError(
+        r"could not access the server configuration file",
+        "its data directory is not initialized, or is elsewhere",
+        "check PGDATA, and use args instead of a command that replaces the image's entrypoint",
+    ),
     "credentials": KnownError(
         r"(?i)authentication failed|access denied for user|WRONGPASS|NOAUTH|401 Unauthorized|ACCESS_REFUSED"
         r"|(invalid|wrong|incorrect|bad) (password|credentials|api.?key|token)|login failed|InvalidAccessKeyId"
-        r"|AuthenticationError|no password (supplied|was provided)|client password must be",
+        r"|AuthenticationError",
         "a server rejects its credentials",
         "correct the password in its Secret or on the server, and restart the pod",
     ),
@@ -83,7 +124,8 @@ KNOWN_ERRORS = {
         "set securityContext.fsGroup for a volume, or runAsUser to the owner of the files",
     ),
     "variable": KnownError(
-        r"(?:KeyError: '|(?i:variable|missing|required|env|var|specify|must set|placeholder)\W{1,4})([A-Z][A-Z0-9_]{2,60})\b"
+        r"(?:KeyError: '|(?i:variable|missing|required|env|var|specify|must set|placeholder)\W{1,4})"
+        r"([A-Z][A-Z0-9_]{2,60})\b"
         r"|\b([A-Z][A-Z0-9_]{2,60})\W{1,3}(?:(?:environment |env )?var(?:iable)? |parameter )?(?:is )?"
         r"(?:not set|required|missing|must be set|unset|empty|undefined|not defined|unbound variable|null or not set)",
         "it lacks the variable {variable}",
@@ -120,14 +162,16 @@ KNOWN_ERRORS = {
         "return to the earlier image, and migrate the data before the upgrade",
     ),
     "damaged": KnownError(
-        r"(?i)bad file format reading|valid checkpoint record|wrong (RDB checksum|signature trying)|\bcorrupt(ed|ion)?\b",
+        r"(?i)bad file format reading|valid checkpoint record|wrong (RDB checksum|signature trying)"
+        r"|\bcorrupt(ed|ion)?\b",
         "its data is damaged",
         "copy the volume first; then restore a backup, or use the program's repair tool",
     ),
     "url": KnownError(
-        r"(?i)invalid (URL|dsn|percent-encoded)|could not parse \w+ URL|URISyntaxException|MalformedURL",
-        "it cannot parse a URL",
-        "correct the URL, and percent-encode special characters in its password",
+        r"(?i)invalid (URL|dsn|percent-encoded)|could not parse \w+ URL|URISyntaxException|MalformedURL"
+        r"|translate host name \S+[@:/]",
+        "it cannot parse a URL or a host name",
+        "percent-encode special characters in a URL's password; give a host without a scheme or port",
     ),
     "locked": KnownError(
         r"(?i)(unable|failed) to (lock|(obtain|acquire) .{0,20}lock)|database is locked|lock file .{1,200} exists",
@@ -156,7 +200,8 @@ KNOWN_ERRORS = {
     ),
     "module": KnownError(
         r"ModuleNotFoundError|No module named|Cannot find module|ClassNotFoundException|NoClassDefFoundError"
-        r"|Unable to access jarfile|Could not find or load main class",
+        r"|Unable to access jarfile|Could not find or load main class|Missing script|Could not import module"
+        r"|Failed to find attribute|Error opening zip file",
         "a module of its program is missing",
         "add it to the image, or correct the command and workingDir",
     ),
@@ -177,14 +222,15 @@ KNOWN_ERRORS = {
         "raise that sysctl on the node, or in a privileged init container",
     ),
     "file": KnownError(
-        r"(?i)^(?!.*server on socket).*(no such file or directory|ENOENT|FileNotFound)",
+        r"(?i)^(?!.*(server on socket|to connect to master)).*(no such file or directory|ENOENT|FileNotFound)",
         "a file is missing",
         "correct the path, or the volumeMount that should provide the file or that hides it",
     ),
     "syntax": KnownError(
         r"(?i)unknown directive|yaml: (line|unmarshal)|YAMLException|yaml\.\w+\.\w+Error|JSONDecodeError|in JSON at"
         r"|(pars(e|ing)|invalid|bad|syntax error in).{0,20} config|\[emerg\].{0,80}(unexpected|invalid|not allowed)"
-        r"|config file error|invalid value for parameter|unrecognized configuration|configuration file .{1,200} errors",
+        r"|config file error|invalid value for parameter|unrecognized configuration|configuration file .{1,200} errors"
+        r"|could not load \S+\.conf|\[emerg\].{0,80}(duplicate|unknown)",
         "it cannot parse its configuration",
         "correct that place in the file or its ConfigMap, and restart the pod",
     ),
@@ -199,6 +245,7 @@ KNOWN_ERRORS = {
 }
 """The first that matches a line applies."""
 _PATTERNS = {name: re.compile(each.pattern) for name, each in KNOWN_ERRORS.items()}
+_READ_VARIABLE = re.compile(r"""(?:process\.env\.|(?:getenv|environ\.get)\(['"])(\w+)""")
 _PORT = r"(?:[a-z]|\.\d{1,3}):\d{2,5}\b"
 _NOT_VARIABLES = ("ERROR", "FATAL", "WARN", "WARNING", "INFO", "CRITICAL", "PANIC")
 _ABOUT_A_VARIABLE = re.compile(r"(?i)variable|\benv|KeyError|not set|is required|must be set")
@@ -237,18 +284,20 @@ def _explain_exit(log: Log) -> Failure:
         # Java names the server only in the exception that wraps the cause.
         wrapping = (recognized(log.source, [each]) for each in lines if re.search(_PORT, each))
         return next((each for each in wrapping if each.known == "connection"), failure)
-    if not failure.known and (name := _find_setting(failure.line, log)):
+    if failure.known == "url" and (unset := log.search(_PATTERNS["undefined"])):
+        failure = recognized(log.source, [unset.string])
+    if failure.known in ("", "undefined") and (name := _find_setting(failure.line, log)):
         return failure._replace(known="variable", variable=name)
-    return failure
+    # The last of several errors is often only the consequence.
+    return failure if failure.known else recognized(log.source, [" / ".join(list(dict.fromkeys(lines))[2::-1])])
 
 
 def _find_setting(line: str, log: Log) -> str:
-    """The missing variable, if only pydantic's field or the source line of Node.js shows it."""
+    """The missing variable, if only pydantic's field or a quoted line of source code shows it."""
     if field := re.search(r"validation errors? for \w*(?:Settings|Config) (\w+) Field required", line):
         return field[1].upper()
-    reading = re.search(r"of undefined \(reading '(\w+)'", line)
-    source = reading and log.search(re.compile(rf"process\.env\.(\w+)\.{reading[1]}"))
-    return source[1] if source else ""
+    names = set(_READ_VARIABLE.findall("\n".join(log.lines))) if re.search(r"\b(undefined|None)", line) else set()
+    return names.pop() if len(names) == 1 else ""
 
 
 def recognized(source: str, lines: list[str]) -> Failure:

@@ -1,6 +1,7 @@
 """Finds the error in the last lines of a log. Pure. `tests/why/real_logs` has logs of the programs named here."""
 
 import re
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -20,14 +21,16 @@ _NESTED = re.compile(r"\s+(\[cause\]: |---> )?[\w.]*(Error|Exception)( \S+)?: ")
 """The cause within an error of Node.js or .NET."""
 _FILLER = re.compile(
     r"[\W_]*$|Traceback \(most|The above exception|During handling of|\(Background on this error|Emitted 'error' event"
-    r"|Node\.js v\d|npm (ERR!|error|notice) (code|errno|path|command|signal|A complete)|exit status \d|goroutine \d"
+    r"|Node\.js v\d|exit status \d|goroutine \d"
+    r"|npm (ERR!|error|notice)($|  | (code|errno|path|command|signal|A complete|To see|Did you))"
     r"|.*\] (DETAIL|HINT|STATEMENT|CONTEXT):  "
 )
 _CONSEQUENCE = re.compile(
-    r"(?i)shutting down( due to|: master)|aborting( startup|$)|worker failed to boot|(exited|failed) with (exit )?code \d+\.?$"
+    r"(?i)shutting down( due to|: master)|aborting( startup|$)|worker failed to boot|app failed to load"
+    r"|(exited|failed) with (exit )?code \d+\.?$"
     r"|could not create the java virtual machine|a fatal exception has occurred|error loading the DB"
 )
-"""What a program logs on its way out, after the cause."""
+"""The lines that a program logs as it exits, after the cause."""
 _HEADING = re.compile(r":$|CONFIG FILE ERROR|validation errors? for|FAILED TO START|during initialization of")
 _LEVEL = re.compile(
     r"(?i)(?P<minor>\b(info|debug|notice|warn(ing)?)\b|^[IW]\d{4} )|(error|exception|fatal|panic|emerg)\b|^[EF]\d{4} "
@@ -43,8 +46,12 @@ _SEVERE = re.compile(
     r"|\b(can't|cannot|could not|unable to|failed to) |bad address|timed out|no such (host|file)|no space left|x509:"
     r"|read-only file|authentication failed)"
 )
+_RETRIED = re.compile(r"(?i)\b(error|failed|unable|unexpected)\b[^=]*: ")
+"""An error with its reason, and not a count such as `failed=0`."""
 _RESPONSE = re.compile(r'HTTP/[\d.]+" \d{3} ')
-_SUCCESS = re.compile(r"(?i)(?<!not )\b((re)?connected|established|succe(eded|ssful(ly)?)|synced|ready|listening)\b")
+_SUCCESS = re.compile(
+    r"(?i)(?<!not )(?<!/)\b((re)?connected|established|succe(eded|ssful(ly)?)|synced|ready|listening)\b"
+)
 
 
 @dataclass(frozen=True)
@@ -72,14 +79,17 @@ class Log:
         return next(iter(self.last_errors() or self.statements[-1:]), "")
 
     def last_errors(self) -> list[str]:
-        """The last error and those directly before it, the latest first. A success ends the search."""
+        """The last error and those directly before it, the latest first."""
         found: list[str] = []
         for line in reversed(self.statements):
             if _is_error(line):
                 found += [] if _CONSEQUENCE.search(line) else [line]
-            elif found or _SUCCESS.search(line):
+            elif found:
                 break
-        return found[:_LINES_QUOTED]
+        headings = [
+            each for each in self.statements[-_CONTINUED_MAX - 1 :] if _HEADING.search(each) and _is_error(each)
+        ]
+        return list(dict.fromkeys(found + headings))[:_LINES_QUOTED]
 
     def continued(self, line: str) -> str:
         """The line with the indented ones that follow it, up to a stack trace. Any line continues a heading."""
@@ -97,18 +107,31 @@ class Log:
         half of its latest lines must be errors."""
         latest = self.statements[-_LINES_JUDGED:]
         if not (errors := self.recent_errors()):
-            return ""
+            return "" if is_strict else self._find_retried_error()
         is_last = latest[-1] == errors[-1]
         # Retries at the start are followed by a success and nothing else; a lasting error alternates with other lines.
         alternates = len(errors) >= REPEATED and latest[-2] == errors[-1] and latest[-3] not in errors
         if not (is_last or alternates) or (is_strict and 2 * len(errors) < len(latest)):
-            return ""
+            return "" if is_strict else self._find_retried_error()
         return ([each for each in errors if not _RESPONSE.search(each)] or errors)[-1]
 
-    def unresolved(self, pattern: re.Pattern[str]) -> list[str]:
-        """The lines with such an error after the last success."""
-        rest = takewhile(lambda e: pattern.search(e) or _is_error(e) or not _SUCCESS.search(e), reversed(self.lines))
-        return [each for each in rest if pattern.search(each) and not _is_code(each)][::-1]
+    def _find_retried_error(self) -> str:
+        """That of a loop in which the log ends: every line since it began has come several times."""
+        forms = [re.sub(r"\d+", "", each) for each in self.statements]
+        counts = Counter(forms)
+        loop = takewhile(lambda each: counts[each[0]] >= REPEATED, zip(forms[::-1], self.statements[::-1], strict=True))
+        latest = (line for _, line in islice(loop, _LINES_JUDGED) if not _RESPONSE.search(line))
+        return next((each for each in latest if _is_error(each) and _RETRIED.search(each)), "")
+
+    def find_errors(self, pattern: re.Pattern[str], *, only_unresolved: bool) -> list[str]:
+        """The lines with such an error. With `only_unresolved`, those after the last success."""
+        found: list[str] = []
+        for line in self.lines:
+            if pattern.search(line) and not _is_code(line):
+                found.append(line)
+            elif only_unresolved and _SUCCESS.search(line) and not _is_error(line):
+                found.clear()
+        return found
 
     def evidence(self, match: re.Match[str] | None = None) -> Evidence:
         """The line of a match, or else the last lines."""

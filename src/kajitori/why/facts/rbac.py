@@ -119,4 +119,6 @@ async def review(request: Request, view: View, *, is_own: bool = False) -> Objec
         body = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {}, "spec": spec}
         return (await view.client.create(kind, body)).get("status") or {}
     except StatusError as error:
+        if error.status_code >= 500 or error.status_code == 429:
+            raise view.record_failure(f"an access review failed: {error.message}") from None
         raise Unreadable(f"the permission was not verified: {error.message}") from None

@@ -35,7 +35,7 @@ async def ask_scheduler(pod: Object, view: View) -> Object | None:
             raise Unreadable(f"{what}: {without_scheduler(error)}") from None
 
     try:
-        return await view.once(("scheduler", uid_of(pod)), read)
+        return None if view.is_offline else await view.once(("scheduler", uid_of(pod)), read)
     except Unreadable as error:
         view.note(str(error))
         return None

@@ -54,6 +54,9 @@ async def _find_risks(proposal: Proposal, mask: Mask, view: View) -> AsyncIterat
     if not proposal.is_certain:
         yield Risk.UNCONFIRMED
         return
+    if not view.kubectl:
+        yield Risk.OTHER_CLUSTER
+        return
     for each in proposal.commands:
         if each.verb in ("patch", "recreate") and each.before and each.after:
             async for risk in judge_update(each.before, each.after, proposal.subject, view):

@@ -17,4 +17,5 @@ class Risk(StrEnum):
     DATA = "data could be lost, or be given to the wrong application"
     MANAGED = "a direct change is reverted, or conflicts with the next update"
     CREDENTIAL = "a command for this would show a credential"
+    OTHER_CLUSTER = "a command might not reach the cluster that was examined, as the same user"
     UNVERIFIED = "the effect on other objects could not be verified"

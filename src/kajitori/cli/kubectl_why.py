@@ -1,0 +1,34 @@
+"""The console script `kubectl-why`, which kubectl runs as `kubectl why`."""
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kajitori.app.commands.options import WhyOptions
+from kajitori.cli.commands.why import EXAMPLES, print_response, why
+from kajitori.cli.help import Command
+from kajitori.cli.main import run
+from kajitori.cli.options.connection import normalize_switches
+from kajitori.cli.options.shared import EXISTING_FILE
+from kajitori.kit.system.console import use_utf8
+
+
+@click.command(
+    "kubectl why",
+    cls=Command,
+    help=why.help,
+    params=[each for each in why.params if not {"--data-dir", "--name", "--kubeconfig"} & set(each.opts)],
+    examples=[each.replace("kajitori", "kubectl") for each in EXAMPLES],
+    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 120},
+)
+@click.option("--kubeconfig", type=EXISTING_FILE, metavar="FILE", help="Kubeconfig. [default: as for kubectl]")
+def plugin(*, kubeconfig: Path | None, context_name: str, user: str, namespace: str, **flags: Any) -> None:
+    print_response(WhyOptions(Path(), False, kubeconfig, context_name, user, namespace, is_kubectl=True), **flags)
+
+
+def main() -> None:
+    use_utf8()
+    sys.argv[1:] = normalize_switches(sys.argv[1:])
+    sys.exit(run(plugin))

@@ -1,0 +1,39 @@
+"""Applies `sinceSeconds` to the log of a dump, by the times that its program has written. Pure."""
+
+import re
+from contextlib import suppress
+from datetime import UTC, datetime
+
+_DATED = re.compile(rb"(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d):(\d\d):(\d\d)(?:\.\d+)?([+-]\d\d:?\d\d)?")
+_KLOG = re.compile(rb"[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d)")
+_EPOCH = re.compile(rb'"(?:ts|time)":(1\d{9})')
+_OF_RUNTIME = re.compile(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-]\d\d:\d\d) ")
+"""What `kubectl logs --timestamps` adds."""
+_DAY_S = 86400
+
+
+def select_lines(lines: list[bytes], since_s: float, now_s: float) -> list[bytes]:
+    """A line without a time has that of the line before it. A log without any is kept whole."""
+    times = [_read_time(line, now_s) for line in lines]
+    time_s = next(filter(None, times), now_s)
+    kept = []
+    for line, own_s in zip(lines, times, strict=True):
+        time_s = own_s or time_s
+        if time_s >= since_s:
+            kept.append(line[prefix.end() :] if (prefix := _OF_RUNTIME.match(line)) else line)
+    return kept
+
+
+def _read_time(line: bytes, now_s: float) -> float | None:
+    with suppress(ValueError):
+        if match := _KLOG.match(line):  # it has no year
+            year = datetime.fromtimestamp(now_s, UTC).year
+            time_s = _to_seconds(b"%d" % year, *match.groups(), b"Z")
+            return time_s if time_s < now_s + _DAY_S else time_s - 365 * _DAY_S
+        if match := _DATED.search(line, 0, 200):
+            return _to_seconds(*match.groups(b"Z"))
+    return float(match[1]) if (match := _EPOCH.search(line)) else None
+
+
+def _to_seconds(*parts: bytes) -> float:
+    return datetime.fromisoformat((b"%s-%s-%sT%s:%s:%s%s" % parts).decode()).timestamp()

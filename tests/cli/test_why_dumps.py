@@ -1,0 +1,88 @@
+"""`why --from`, and the options for CI."""
+
+import json
+import shutil
+from xml.etree import ElementTree
+
+import pytest
+
+from tests.support.command_line import kajitori
+from tests.why.snapshots import NOW, node, pod
+
+
+@pytest.fixture
+def dump(tmp_path):
+    """As `kubectl cluster-info dump` writes it, with a crash and a possible cause."""
+    pods = [pod("shop/web", "envFrom: [{secretRef: {name: a}}]", exit_code=1), pod("shop/noisy")]
+    machine = node()
+    machine["status"]["conditions"][0]["lastHeartbeatTime"] = NOW
+    files = {
+        "nodes.json": json.dumps({"apiVersion": "v1", "kind": "NodeList", "items": [machine]}),
+        "shop/pods.json": json.dumps({"apiVersion": "v1", "kind": "PodList", "items": pods}),
+        "version.json": '{"string": "v1.33.4"}',
+    }
+    for name, log in {"web": "panic: <a> \x01 password=made-up\n", "noisy": f"{NOW} ERROR no table\n" * 3}.items():
+        mark = f"logs for container app of pod shop/{name} ====\n"
+        files[f"shop/{name}/logs.txt"] = f"==== START {mark}{log}==== END {mark}"
+    for name, text in files.items():
+        (tmp_path / "dump" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "dump" / name).write_text(text)
+    return tmp_path / "dump"
+
+
+def test_an_archive_is_examined_with_its_logs_at_its_time(dump, capsys):
+    assert kajitori("why", "--from", shutil.make_archive(str(dump), "gztar", dump)) == 1
+    text = capsys.readouterr().out
+    assert text.startswith("2 findings") and "password=<redacted>" in text and "made-up" not in text
+    assert f"as of {NOW} (objects: 3, logs: 2, skipped: 1)" in text
+
+
+def test_a_damaged_list_is_a_failed_read(dump):
+    (dump / "shop/pods.json").write_text((dump / "shop/pods.json").read_text()[:200])
+    assert kajitori("why", "--from", dump) == 3
+
+
+@pytest.mark.parametrize(
+    ("options", "names", "code"),
+    [
+        ("--check container-exit", "web", 1),
+        ("--check container-exit,logged-errors -l app=noisy", "noisy", 1),
+        ("--ignore-check container-exit/logged --fail-on broken", "noisy", 0),
+        ("--ignore-selector app=web --ignore-check logged-errors", "", 0),
+        ("--ignore-kind po", "", 0),
+        ("--kind svc", "", 0),
+        ("--kind pods --fail-on never", "web noisy", 0),
+    ],
+)
+def test_findings_are_selected_and_the_others_are_counted(dump, capsys, options, names, code):
+    assert kajitori("why", "--from", dump, "-o", "json", *options.split()) == code
+    found = json.loads(capsys.readouterr().out)
+    assert [each["root"]["name"] for each in found["findings"]] == names.split()
+    assert found["ignored"] == 2 - len(names.split())
+
+
+def test_junit_has_a_failure_for_each_finding_from_the_level_on(dump, capsys):
+    assert kajitori("why", "--from", dump, "-o", "junit", "--fail-on", "broken") == 1
+    (suite,) = ElementTree.fromstring(capsys.readouterr().out)
+    assert [suite.get(each) for each in ("tests", "failures", "errors", "skipped")] == ["3", "1", "0", "1"]
+    assert "panic: <a>" in suite.find("testcase/failure").text
+
+
+@pytest.mark.parametrize(
+    ("options", "code", "message"),
+    [
+        ("--check containr-exit", 2, "did you mean container-exit"),
+        ("--kind podz", 2, "no kind 'podz'"),
+        ("-l a=(", 2, "selector is invalid"),
+        ("web --kind pod", 2, "only the findings of a scan"),
+        ("web -o junit", 2, "is for a scan"),
+        ("--context prod", 2, "uses no cluster"),
+        ("can-i list pods", 2, "uses no cluster"),
+        ("--request-timeout soon", 2, "must be a duration"),
+        ("-n other", 1, "does not have the pods of the namespace other"),
+        ("secret/a -n shop", 1, "does not cover"),
+    ],
+)
+def test_mistakes_are_reported(dump, capsys, options, code, message):
+    assert kajitori("why", "--from", dump, *options.split()) == code
+    assert message in capsys.readouterr().err

@@ -1,0 +1,151 @@
+"""Healthy clusters of other distributions scan clean. The fixtures are model-written."""
+
+import pytest
+
+from tests.why.catalogue.manifests import PORT, app, binding, doc, flow, ingress, scaler, service
+from tests.why.catalogue.objects import HOOK
+from tests.why.snapshots import NOW, ask, conditions, custom, event, idle, node, pod, served
+
+
+def cloud_ingress(name, class_name, path="/*", spec=""):
+    found = ingress(spec=f"ingressClassName: {class_name}, {spec}", name=name)
+    found["spec"]["rules"][0]["http"]["paths"][0].update(path=path, pathType="ImplementationSpecific")
+    return found | flow("status: {loadBalancer: {ingress: [{hostname: lb.test}]}}")
+
+
+WEB = served("web")
+DENY = doc("NetworkPolicy", "deny", "spec: {podSelector: {}}")
+CILIUM = custom("CiliumNetworkPolicy.cilium.io", "allow", "Valid=True")
+_ISSUER = "command: [kube-apiserver, '--service-account-issuer=https://kubernetes.default.svc.cluster.local']"
+_CONFLICT = 'E1229 03:59:00.000000 1 sync.go:1] "Unhandled Error" err="the object has been modified"\n'
+_OLD = "E1228 03:00:00.000000 1 sync.go:1] dial tcp 10.0.0.1:6443: connect: connection refused\n"
+COMMON = [
+    *WEB,
+    doc("Service", "kubernetes", "spec: {ports: [{port: 443}]}"),
+    *served("kube-system/kube-dns", "{name: dns, port: 8080}, {name: metrics, port: 9153}"),
+]
+KUBEADM = [
+    pod("kube-system/kube-apiserver", _ISSUER, "hostNetwork: true"),
+    pod("kube-system/kube-controller-manager", log=_CONFLICT * 5),
+    pod("kube-system/kube-scheduler", log=_OLD * 5),
+]
+DISTRIBUTIONS = {
+    "kubeadm": [*KUBEADM, node("NetworkUnavailable=False=CalicoIsUp")],
+    "kind": [
+        *KUBEADM,
+        doc("StorageClass", "standard", "provisioner: rancher.io/local-path, volumeBindingMode: WaitForFirstConsumer"),
+        doc("PersistentVolumeClaim", "a", "spec: {storageClassName: standard, resources: {requests: {storage: 1Gi}}}"),
+    ],
+    "k3s": [
+        app(name="kube-system/helm-install", kind="Job") | {"status": conditions("Complete=True") | {"failed": 2}},
+        custom("HelmChart.helm.cattle.io", "kube-system/traefik", "JobCreated=True", "Failed=False"),
+        doc("IngressClass", "traefik", "spec: {controller: traefik.io/ingress-controller}"),
+        ingress(spec="ingressClassName: traefik"),
+    ],
+    "rke2": [*KUBEADM, node("EtcdIsVoter=True=MemberNotLearner"), service(name="kube-system/monitoring-kube-proxy")],
+    "eks": [
+        doc("Service", "kube-system/eks-extension-metrics-api", "spec: {ports: [{port: 443}]}"),
+        idle("kube-system/ebs-csi-node-windows"),
+        *(idle("amazon-cloudwatch/dcgm-exporter"), service(name="amazon-cloudwatch/dcgm-exporter")),
+        binding("kind: User, name: 'eks:manager'", name="kube-system/eks:manager"),
+        *(cloud_ingress("public", "alb", spec="tls: [{secretName: in-acm}]"), cloud_ingress("internal", "alb")),
+    ],
+    "gke": [
+        node("KernelDeadlock=False", "SysctlChanged=True", spec="taints: [{key: spot, effect: NoSchedule}]"),
+        *(idle("gmp-system/alertmanager", "StatefulSet"), service(name="gmp-system/alertmanager")),
+        idle("kube-system/nvidia-gpu-device-plugin"),
+        cloud_ingress("web", "gce"),
+        custom("ManagedCertificate.networking.gke.io", "web", text="status: {domainStatus: [{status: Active}]}"),
+        doc("ValidatingWebhookConfiguration", "optional", HOOK.replace("sideE", "failurePolicy: Ignore, sideE")),
+    ],
+    "openshift": [
+        doc("Service", "openshift", "spec: {type: ExternalName, externalName: kubernetes.default.svc.cluster.local}"),
+        custom(
+            "ClusterVersion.config.openshift.io", "version", "Available=True", "RetrievedUpdates=False=RemoteFailed"
+        ),
+        custom("ClusterOperator.config.openshift.io", "dns", "Available=True", "Degraded=False", "Upgradeable=False"),
+        custom("DeploymentConfig.apps.openshift.io", "idle", "Available=False", text="spec: {replicas: 0}"),
+        pod("installer", exit_code=1)
+        | doc("Pod", "openshift-etcd/installer", "status: {phase: Failed}", "ownerReferences: [{uid: a}]"),
+    ],
+}
+ADD_ONS = [
+    # Cilium
+    *(
+        CILIUM,
+        DENY,
+        pod("relay", log='level=info error="lookup error: lookup web on 10.0.0.1:53: i/o timeout"\nConnected'),
+    ),
+    # A mesh
+    *served("gateway", "{name: status, port: 8080}, {name: https, port: 443}"),
+    *served("meshed", container="ports: [{name: http-envoy-prom, containerPort: 15090}]"),
+    pod("client", "env: [{name: UNUSED_ADDR, value: 'assistant:80'}]"),
+    # Autoscalers, and workloads at zero
+    *(idle("worker", "Deployment"), service(name="worker"), service(name="db-ro")),
+    scaler("kind: Deployment, name: worker") | {"status": conditions("ScalingActive=False=ScalingDisabled")},
+    custom("ScaledObject.keda.sh", "worker", "Ready=True", "Active=False=ScalerNotActive"),
+    custom("PodAutoscaler.autoscaling.internal.knative.dev", "hello", "Ready=False=NoTraffic"),
+]
+
+
+@pytest.mark.parametrize("name", DISTRIBUTIONS)
+def test_a_healthy_cluster_is_clean_and_a_crash_in_it_is_not(name):
+    objects = [*COMMON, *DISTRIBUTIONS[name], *ADD_ONS]
+    assert ask(objects).result.state == "healthy", ask(objects).text()
+    found = ask([*objects, pod("kube-system/agent", exit_code=1)]).result
+    assert [each.cause.root.name for each in found.findings] == ["agent"]
+
+
+def test_versions_of_one_application_and_an_unused_address_are_no_cause():
+    second = pod("second", f"{PORT}, image: 'busybox-v2:1', env: [{{name: UNUSED_ADDR, value: 'assistant:80'}}]")
+    second["metadata"]["labels"] = {"app": "web"}
+    assert ask([*WEB, second], "svc/web").result.ok
+
+
+@pytest.mark.parametrize("policies", [[CILIUM], [CILIUM, DENY]])
+def test_traffic_is_unknown_where_cilium_decides(policies):
+    objects = [*WEB, pod("client"), *policies]
+    for response in (ask(objects, "client", to="web:8080"), ask(objects, "http://web/")):
+        assert response.result.state == "unknown" and "CiliumNetworkPolicy default/allow" in response.text()
+
+
+@pytest.mark.parametrize(
+    ("path", "state"),
+    [("/*", "healthy"), ("/a/*", "healthy"), ("/b/*", "broken"), ("/*.png", "unknown"), ("/a", "unknown")],
+)
+def test_the_path_of_a_cloud_ingress_is_not_matched_as_nginx_would(path, state):
+    assert ask([*WEB, cloud_ingress("web", "alb", path)], "http://shop.test/a/x.png").result.state == state
+
+
+def test_a_prefix_that_is_not_stripped_is_noted():
+    text = ask([*WEB, cloud_ingress("web", "nginx", "/api")], "http://shop.test/api/cart").text()
+    assert "the pod receives the path /api/cart" in text
+
+
+def test_a_cloud_controller_is_quoted():
+    front = cloud_ingress("web", "gce") | {"status": {}}
+    assert "reports: no quota left" in ask([*WEB, front, event(front, "Sync", "no quota left")]).text()
+
+
+@pytest.mark.parametrize(("reason", "state"), [("TriggeredScaleUp", "progressing"), ("NotTriggerScaleUp", "broken")])
+def test_a_node_autoscaler_is_quoted(reason, state):
+    pending = app(kind="Pod") | flow("status: {phase: Pending, conditions: [{type: PodScheduled, message: Full.}]}")
+    pending["metadata"]["creationTimestamp"] = NOW
+    response = ask([pending, event(pending, reason, "the group large", "Normal")], "web")
+    assert response.result.state == state and "| the group large" in response.text()
+
+
+@pytest.mark.parametrize(
+    ("status", "state"),
+    [
+        ("health: red, phase: Ready", "broken"),
+        ("ceph: {health: HEALTH_WARN}", "unknown"),
+        ("statuses: {gloo: {state: Rejected}}", "broken"),
+        ("domainStatus: [{status: FailedNotVisible}]", "broken"),
+        ("conditions: [{type: NotReady, status: 'True'}]", "broken"),
+        ("conditions: [{type: NoError, status: 'True'}]", "healthy"),
+        ("health: green, history: [{state: Failed}]", "healthy"),
+    ],
+)
+def test_the_health_of_a_custom_resource(status, state):
+    assert ask([custom("Store.example.com", "a", text=f"status: {{{status}}}")]).result.state == state

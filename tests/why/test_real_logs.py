@@ -1,0 +1,76 @@
+"""The logs that `real_logs/record.sh` has recorded. The expected causes are model-labelled."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.why.catalogue.manifests import DATA, doc
+from tests.why.snapshots import ask, event, pod, served
+
+_TEXT = (Path(__file__).parent / "real_logs/logs.txt").read_text(encoding="utf-8")
+LOGS = {name: (int(code), log) for name, code, log in re.findall(r"(?ms)^==> (\S+) (\d+)\n(.*?)(?=^==> |\Z)", _TEXT)}
+SERVERS = [
+    *served("db", "{port: 5432, targetPort: 8080}", "clusterIP: 10.96.0.20"),
+    *served("cache", "{port: 6379, targetPort: 8080}"),
+]
+CAUSES = {
+    "there is no such Service; there is cache": "nginx-upstream node-name python-name java-name",
+    "Service cache has that port": "nginx-gateway node-localhost node-retries python-localhost",
+    "Service db has that port": "node-default-host python-socket java-localhost",
+    "but that Service has the ports": "node-port python-requests",
+    "rejects its credentials": "node-password python-password java-password",
+    "its configuration.*(root|1Gi|requirepass)": "redis-argument nginx-semicolon postgres-setting redis-setting",
+    "a file is missing.*tls.crt": "nginx-certificate",
+    "data directory is not empty": "postgres-not-empty",
+    "does not run as root": "postgres-root",
+    "another version has written": "postgres-version redis-version",
+    "data is damaged": "postgres-damaged redis-damaged",
+    "module of its program is missing.*(express|shop|agent.jar)": "java-agent node-module python-gunicorn",
+    "lacks the variable (ORIGINS|DATABASE_URL)": "node-type python-unset python-settings",
+    'database lacks.*"orders"': "python-database",
+    "cannot parse a URL.*<redacted>": "python-escape",
+    "does not admit this client": "java-rule",
+    "rejects an argument.*-Xmx512Mi": "java-option",
+    "": "nginx-healthy redis-healthy postgres-healthy",
+}
+
+
+@pytest.mark.parametrize("name", sorted(LOGS.keys() - {"redis-replica"}))
+def test_the_cause_is_found_in_a_real_log(name):
+    code, log = LOGS[name]
+    (expected,) = [cause for cause, names in CAUSES.items() if name in names.split()]
+    response = ask([*SERVERS, pod("web", log=log, exit_code=None if code == 124 else code)])
+    messages = [each.cause.message for each in response.result.findings]
+    assert len(messages) == bool(expected) and all(re.search(expected, each) for each in messages), response.text()
+
+
+@pytest.mark.parametrize(("password", "is_kept"), [("made-up", True), ("another", False)])
+def test_a_volume_is_suspected_only_if_both_sides_have_the_same_password(password, is_kept):
+    server = served("db", container="env: [{name: POSTGRES_PASSWORD, value: made-up}]")
+    server[0]["spec"] |= doc("Pod", "x", f"spec: {{{DATA}}}")["spec"]
+    variables = f"env: [{{name: URL, value: 'postgres://shop:{password}@db/shop'}}]"
+    client = pod("web", variables, log=LOGS["node-password"][1], exit_code=1)
+    assert ("older password" in ask([*server, client], "web").text()) == is_kept
+
+
+def test_a_ready_program_that_only_retries_is_not_called_healthy():
+    assert "rejects its credentials" in ask([pod("web", log=LOGS["redis-replica"][1])], "web").text()
+
+
+def test_a_reference_in_a_config_map_is_not_expanded():
+    log = LOGS["python-name"][1].replace("cahce", "$(HOST)")
+    client = pod("web", "envFrom: [{configMapRef: {name: a}}]", log=log, exit_code=1)
+    assert "are not expanded" in ask([doc("ConfigMap", "a", "data: {CACHE: $(HOST)}"), client]).text()
+
+
+def test_a_busy_single_worker_fails_its_probe():
+    log = "\n".join(LOGS["python-gunicorn"][1].splitlines()[:4])
+    web = pod("web", "livenessProbe: {httpGet: {port: 8000}}", log=log, exit_code=0)
+    timeout = event(web, "Unhealthy", "Liveness probe failed: context deadline exceeded")
+    assert "its only worker" in ask([web, timeout]).text()
+
+
+def test_quotes_from_an_env_file_are_part_of_a_value():
+    log = LOGS["python-name"][1].replace("cahce", '"cache"')
+    assert "has quotes" in ask([pod("web", """env: [{name: A, value: '"cache"'}]""", log=log, exit_code=1)]).text()
