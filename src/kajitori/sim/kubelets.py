@@ -1,6 +1,6 @@
 """Logs, commands and resource usage of simulated pods, as their rules say: what a kubelet would return."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -74,7 +74,7 @@ class SimulatedKubelets:
         if node is not None and failure_of(node) == UNREACHABLE:
             raise ServiceUnavailable(f"error dialing backend: node {name} is unreachable")
 
-    def log(self, pod: Object, container: str, query: Query) -> bytes:
+    def log(self, pod: Object, container: str, query: Query) -> bytes | AsyncIterator[bytes]:
         """All lines of a log are as old as its container."""
         self._reach(node_name(pod))
         began = _logged_run(pod, container, previous=query.flag("previous")).get("startedAt")

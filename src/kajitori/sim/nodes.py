@@ -42,7 +42,7 @@ from kajitori.sim.node import (
     new_node,
     node_status,
 )
-from kajitori.sim.running import SimulatedPods
+from kajitori.sim.running import Neighbour, SimulatedPods
 from kajitori.sim.volumes import SimulatedVolumes
 
 logger = logging.getLogger(__name__)
@@ -74,6 +74,7 @@ class SimConfig:
     """For measurements of a control plane: pods get no events, and deleted ones no last status."""
     owns_cache: bool = False
     """Whether no other component reads the cache. Then only pods that have a node are watched."""
+    neighbour: Neighbour | None = None
 
 
 class SimulatedNodes:
@@ -97,7 +98,9 @@ class SimulatedNodes:
         record = None if config.fewest_writes else self._record
         pods = cache.informer(POD, field_selector="spec.nodeName!=" if config.owns_cache else "")
         self._volumes = SimulatedVolumes(self._numbers, client, cache, pods, clock)
-        self._pods = SimulatedPods(self._numbers, client, self._nodes, pods, clock, self._queue, record, self._volumes)
+        self._pods = SimulatedPods(
+            self._numbers, client, self._nodes, pods, clock, self._queue, record, self._volumes, config.neighbour
+        )
         self._capacities: dict[str, Mapping[str, str]] = {shape.name: shape.capacity for shape in self._shapes}
         """The capacity that each node had at its last step."""
         self._renewal_failed = False

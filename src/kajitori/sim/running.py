@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from typing import Protocol
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.certificates import CLUSTER_TRUST_BUNDLE
@@ -42,6 +43,15 @@ _POLL = Backoff(initial_s=0.25, max_s=10.0)
 _KINDS = {references.SECRET: SECRET, references.CONFIG_MAP: CONFIG_MAP}
 
 
+class Neighbour(Protocol):
+    """Kubelets that run some of the pods of the same nodes, as in the playground."""
+
+    def is_scripted(self, pod: Object) -> bool:
+        """False for their pods."""
+
+    def assign_address(self, pod: Object) -> str: ...
+
+
 class SimulatedPods:
     """`numbers` has the simulated nodes by name. Without `record`, pods are reported with the fewest writes: without
     events, and without a last status unless a finalizer waits for it."""
@@ -56,8 +66,9 @@ class SimulatedPods:
         queue: WorkQueue[ObjectKey],
         record: Callable[[str, Object, Event], None] | None,
         volumes: SimulatedVolumes,
+        neighbour: Neighbour | None = None,
     ) -> None:
-        self._volumes = volumes
+        self._volumes, self._neighbour = volumes, neighbour
         self._numbers, self._client, self._clock, self._queue, self._record = numbers, client, clock, queue, record
         self._nodes = nodes
         self.informer = pods
@@ -91,7 +102,7 @@ class SimulatedPods:
             self._polls.pop(uid_of(pod), None)
             self._fractions_s.pop(uid_of(pod), None)
             return
-        if pod["spec"].get("nodeName") not in self._numbers:
+        if pod["spec"].get("nodeName") not in self._numbers or self._is_of_neighbour(pod):
             return
         self._check_run_time(pod, old)
         if pod.get("status", {}).get("podIP"):  # new addresses are given out only when all present ones are known
@@ -100,6 +111,9 @@ class SimulatedPods:
             self._announce_stop(pod)
         if not is_settled(pod) or (behaviour_of(pod, self._rules) is not DEFAULT and not is_terminal(pod)):
             self._queue.add(key_of(pod))
+
+    def _is_of_neighbour(self, pod: Object) -> bool:
+        return self._neighbour is not None and not self._neighbour.is_scripted(pod)
 
     def _check_run_time(self, pod: Object, old: Object | None) -> None:
         text = annotations_of(pod).get(RUNS_FOR)
@@ -129,7 +143,7 @@ class SimulatedPods:
                 self._record(node_name(pod), pod, event)
 
     def _address(self, pod: Object) -> str:
-        known = pod.get("status", {}).get("podIP")
+        known = pod.get("status", {}).get("podIP") or (self._neighbour and self._neighbour.assign_address(pod))
         return self._addresses.of(uid_of(pod), [known] if known and not pod["spec"].get("hostNetwork") else [])
 
     def _is_down(self, pod: Object) -> bool:
@@ -145,6 +159,8 @@ class SimulatedPods:
         if self._is_down(pod):
             if is_ready(pod):  # the node controller does this only after a grace period
                 await self._set_ready(pod, ready=False)
+            return
+        if self._is_of_neighbour(pod):
             return
         behaviour = self._behaviour(pod)
         if behaviour is DEFAULT and is_held(pod):

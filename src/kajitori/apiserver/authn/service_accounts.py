@@ -104,9 +104,7 @@ class TokenIssuer:
             "nbf": now,
             "sub": f"system:serviceaccount:{meta['namespace']}:{meta['name']}",
         }
-        return jwt.encode(
-            payload, self.key.private, algorithm=self.key.algorithm, headers={"kid": self.key.id, "typ": ""}
-        )
+        return self.sign(payload)
 
     def issue_legacy(self, account: Object, secret: Object) -> str:
         """Signs the token without expiry for a Secret of type kubernetes.io/service-account-token."""
@@ -119,6 +117,9 @@ class TokenIssuer:
             f"{_LEGACY}service-account.uid": meta["uid"],
             "sub": f"system:serviceaccount:{meta['namespace']}:{meta['name']}",
         }
+        return self.sign(payload)
+
+    def sign(self, payload: Object) -> str:
         return jwt.encode(
             payload, self.key.private, algorithm=self.key.algorithm, headers={"kid": self.key.id, "typ": ""}
         )

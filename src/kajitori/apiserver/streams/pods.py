@@ -1,7 +1,7 @@
 """pods/log, exec, attach, portforward: find the container, and the kubelet's path for it."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import replace
 from operator import itemgetter
 from typing import Protocol
@@ -49,7 +49,7 @@ _REJECTIONS: Mapping[int, type[StatusError]] = {400: BadRequest, 403: Forbidden,
 class SimulatedStreams(Protocol):
     """Stands in for the kubelets of simulated nodes. Both methods raise StatusError."""
 
-    def log(self, pod: Object, container: str, query: Query) -> bytes: ...
+    def log(self, pod: Object, container: str, query: Query) -> bytes | AsyncIterator[bytes]: ...
 
     def run(self, pod: Object, container: str, command: Sequence[str]) -> Result: ...
 
@@ -86,7 +86,9 @@ class PodStreams:
         options = {name: context.query.get(name) for name in _LOG_OPTIONS if context.query.get(name)}
         check_log_options(options)
         if simulated := self._stand_in(pod):
-            return Response(200, simulated.log(pod, container, context.query), "text/plain")
+            if isinstance(log := simulated.log(pod, container, context.query), bytes):
+                return Response(200, log, "text/plain")
+            return Response(200, b"", "text/plain", stream=log)
         target = f"/containerLogs/{_where(pod)}/{container}"
         query = f"?{_in_order(options.items())}" if options else ""
         address = self._address(pod)

@@ -124,8 +124,13 @@ class Proxies:
         if "text/html" in headers.get("accept", ""):
             headers["accept-encoding"] = "identity"  # links in a compressed page could not be changed
         headers["x-forwarded-uri"] = quote(prefix, safe=_PATH_CHARACTERS) + target.partition("?")[0]
-        response = await relay(address, context.method, target, headers, context.body)
+        response = await self._relay(address, context.method, target, headers, context.body)
         return through_proxy(response, Links(prefix, (str(address), address.host, context.headers.get("host", ""))))
+
+    async def _relay(
+        self, address: Address, method: str, target: str, headers: Mapping[str, str], body: bytes
+    ) -> Response:
+        return await relay(address, method, target, headers, body)
 
 
 def _pod_port(pod: Object, port: str) -> str:

@@ -55,7 +55,7 @@ from kajitori.kubelet.runtime.interface import Resources, RuntimeFailure, Runtim
 from kajitori.kubelet.volumes.content import Downward
 from kajitori.kubelet.volumes.image import ImageMountFailed
 from kajitori.kubelet.volumes.local_directory import create_directory
-from kajitori.kubelet.volumes.pod_volumes import MountedVolume, PodVolumes, VolumesNode
+from kajitori.kubelet.volumes.pod_volumes import MountedVolume, VolumesNode
 from kajitori.kubelet.volumes.problems import AttachLimitExceeded, VolumePending, VolumeProblem
 
 logger = logging.getLogger(__name__)
@@ -82,7 +82,7 @@ class PodActions:
         self._context = context
         self._state = state
         self._record_event = record_event
-        self._volumes = PodVolumes(
+        self._volumes = context.volumes(
             context.config.pod_dir(state.uid),
             context.objects,
             context.contents,
@@ -340,7 +340,7 @@ class PodActions:
 
     async def _run_hook(self, handler: Object, container: Object, container_id: str, name: str) -> None:
         ip = self.starter.pod_ips[0] if self.starter.pod_ips else "127.0.0.1"
-        about = HookTarget(container_id, container, self._state.full_name, ip)
+        about = HookTarget(container_id, container, self._state.full_name, ip, self._context.dial)
 
         def warn(reason: str, message: str) -> None:
             self._record_event("Warning", reason, message, name)

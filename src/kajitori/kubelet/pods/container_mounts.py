@@ -1,7 +1,6 @@
 """The parts of a pod's volumes that one container sees, and their paths: from `volumeMounts` and `volumeDevices`."""
 
 import logging
-import os
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -11,7 +10,7 @@ from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.pods.environment import ConfigProblem
 from kajitori.kubelet.runtime.interface import Device, Mount
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
-from kajitori.kubelet.volumes.sub_path import SUB_PATHS, WrongSubPath, bind_sub_path, open_sub_path, sub_path_of
+from kajitori.kubelet.volumes.sub_path import SUB_PATHS, WrongSubPath, sub_path_of
 
 logger = logging.getLogger(__name__)
 
@@ -83,11 +82,7 @@ class ContainerMounts:
         """Mount a part of a volume on the node, for the runtime to mount it into the container. Returns where it is."""
         target = self._pod_dir / SUB_PATHS / volume / container / str(index)
         try:
-            found = open_sub_path(root, relative, make="image" not in self._kinds[volume])
-            try:
-                bind_sub_path(found, target)
-            finally:
-                os.close(found)
+            self._volumes.bind_sub_path(root, relative, target, make="image" not in self._kinds[volume])
         except (WrongSubPath, OSError) as error:
             # The details would show the node's files to the pod's owner.
             logger.info("volume %s of container %s in %s: %s", volume, container, self._pod_dir, error)

@@ -44,7 +44,7 @@ from kajitori.kubelet.secret_values import variable_text
 from kajitori.kubelet.volumes.content import Downward
 from kajitori.kubelet.volumes.pod_volumes import USES, PodVolumes
 from kajitori.kubelet.volumes.problems import VolumeProblem
-from kajitori.kubelet.volumes.sub_path import WrongSubPath, open_sub_path
+from kajitori.kubelet.volumes.sub_path import WrongSubPath
 
 CONFIG_RETRY_S = 5.0
 CREATE_RETRY_S = 10.0
@@ -211,14 +211,9 @@ class ContainerStarter:
             name = reference["volumeName"]
             raise ConfigProblem(f'cannot find the volume "{name}" referenced by FileKeyRef')
         try:
-            found = open_sub_path(volume, reference["path"], make=False)
+            return variable_text(self._volumes.read_file(volume, reference["path"], FILE_BYTES_MAX))
         except WrongSubPath as error:
             raise ValueError(str(error)) from error
-        try:
-            with Path(f"/proc/self/fd/{found}").open("rb") as file:
-                return variable_text(file.read(FILE_BYTES_MAX))
-        finally:
-            os.close(found)
 
     def field(self, path: str) -> str:
         state, address = self._state, self._context.address

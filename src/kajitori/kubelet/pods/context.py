@@ -14,10 +14,12 @@ from kajitori.kubelet.images.puller import Images
 from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.pods.status import NodeAddress
+from kajitori.kubelet.probes.http import Dial, open_socket
 from kajitori.kubelet.runtime.interface import DnsConfig, Runtime
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import ImageMounter
 from kajitori.kubelet.volumes.interface import VolumePlugin
+from kajitori.kubelet.volumes.pod_volumes import PodVolumes
 
 Guard = Callable[[Object, Sequence[str]], Awaitable[str]]
 """Called with a pod and its addresses before one of its containers starts. Returns why it must not start yet, or ""."""
@@ -50,3 +52,6 @@ class NodeContext:
     ensure_sandbox_image: Callable[[], Awaitable[None]]
     """Called before each new sandbox. Raises RuntimeFailure."""
     guard: Guard | None = None
+    volumes: type[PodVolumes] = PodVolumes
+    dial: Dial = open_socket
+    """The playground replaces these two, because it has neither mounts nor sockets."""

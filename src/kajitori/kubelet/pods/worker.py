@@ -472,7 +472,7 @@ class PodWorker:
 
         known = self.state.probes[record.id]
         prober = Prober(
-            Target(record.id, container, ip),
+            Target(record.id, container, ip, self._context.dial),
             self._context.runtime,
             self._context.clock,
             record.started_s,

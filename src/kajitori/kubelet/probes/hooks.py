@@ -6,7 +6,16 @@ from dataclasses import dataclass
 
 from kajitori.api.meta import Object
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.probes.http import BadResponse, HttpRequest, PlainResponse, UnknownPort, get, request_of
+from kajitori.kubelet.probes.http import (
+    BadResponse,
+    Dial,
+    HttpRequest,
+    PlainResponse,
+    UnknownPort,
+    get,
+    open_socket,
+    request_of,
+)
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
 
 AGENT = "kube-lifecycle"
@@ -23,6 +32,7 @@ class HookTarget:
     pod: str
     """The name of the pod in messages."""
     pod_ip: str
+    dial: Dial = open_socket
 
 
 Warn = Callable[[str, str], None]
@@ -44,7 +54,7 @@ async def run_hook(handler: Object, target: HookTarget, runtime: Runtime, clock:
             raise HookFailed(f'{hook} failed - error: {why}, message: "{output}"')
     elif (http := handler.get("httpGet")) is not None:
         try:
-            await _ask(request_of(http, target.container, target.pod_ip, AGENT), warn)
+            await _ask(request_of(http, target.container, target.pod_ip, AGENT, target.dial), warn)
         except (BadResponse, OSError, UnknownPort) as error:
             path = http.get("path") or "/"
             raise HookFailed(f"HTTP lifecycle hook ({path}) {where} failed - error: {error}") from None

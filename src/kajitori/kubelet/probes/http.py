@@ -6,8 +6,10 @@ redirects.
 
 import asyncio
 import ssl
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 from functools import cache
+from typing import Protocol
 from urllib.parse import quote, urljoin, urlsplit
 
 from kajitori.api.meta import Object
@@ -21,6 +23,20 @@ REDIRECTS_MAX = 10
 PROBE_AGENT = "kube-probe"
 _IN_PATH = "/?%:@!$&'()*+,;=[]"
 _PORTS = {"http": 80, "https": 443}
+
+
+class Sender(Protocol):
+    def write(self, data: bytes, /) -> None: ...
+
+    def close(self) -> None: ...
+
+
+Dial = Callable[[str, int, bool], Awaitable[tuple[asyncio.StreamReader, Sender]]]
+"""Opens a connection to a host and port, with or without TLS."""
+
+
+async def open_socket(host: str, port: int, is_tls: bool) -> tuple[asyncio.StreamReader, Sender]:
+    return await asyncio.open_connection(host, port, ssl=_insecure() if is_tls else None, limit=HEADER_BYTES_MAX)
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +56,7 @@ class HttpRequest:
     """The path with its query."""
     headers: tuple[tuple[str, str], ...] = ()
     agent: str = PROBE_AGENT
+    dial: Dial = open_socket
 
     @property
     def address(self) -> str:
@@ -99,7 +116,9 @@ def resolve_port(port: int | str, container: Object) -> int:
     raise UnknownPort(f'strconv.Atoi: parsing "{port}": invalid syntax (the container declares no port with this name)')
 
 
-def request_of(http: Object, container: Object, pod_ip: str, agent: str = PROBE_AGENT) -> HttpRequest:
+def request_of(
+    http: Object, container: Object, pod_ip: str, agent: str = PROBE_AGENT, dial: Dial = open_socket
+) -> HttpRequest:
     headers = tuple((h["name"], h.get("value") or "") for h in http.get("httpHeaders") or ())
     path = quote((http.get("path") or "/").partition("#")[0], safe=_IN_PATH)
     return HttpRequest(
@@ -109,6 +128,7 @@ def request_of(http: Object, container: Object, pod_ip: str, agent: str = PROBE_
         path if path.startswith("/") else "/" + path,
         headers,
         agent,
+        dial,
     )
 
 
@@ -186,9 +206,8 @@ async def get(request: HttpRequest, progress: _Progress | None = None) -> HttpRe
     for name, value in request.headers:
         if any(character < " " and character != "\t" for character in value):
             raise BadResponse(f'net/http: invalid header field value for "{name}"')
-    tls = _insecure() if request.scheme == "https" else None
     try:
-        reader, writer = await asyncio.open_connection(request.host, request.port, ssl=tls, limit=HEADER_BYTES_MAX)
+        reader, writer = await request.dial(request.host, request.port, request.scheme == "https")
     except ssl.SSLError as error:
         # OpenSSL's reasons for a server that responds to the TLS handshake in plain text.
         if error.reason in ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "RECORD_LAYER_FAILURE"):

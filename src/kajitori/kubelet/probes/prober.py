@@ -15,7 +15,16 @@ from kajitori.api.values.go_durations import go_duration
 from kajitori.api.values.go_text import quoted
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, within
-from kajitori.kubelet.probes.http import Outcome, ProbeError, describe, probe_http, request_of, resolve_port
+from kajitori.kubelet.probes.http import (
+    Dial,
+    Outcome,
+    ProbeError,
+    describe,
+    open_socket,
+    probe_http,
+    request_of,
+    resolve_port,
+)
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeDeadline, RuntimeFailure
 
 logger = logging.getLogger(__name__)
@@ -64,6 +73,7 @@ class Target:
     container_id: str
     container: Object
     ip: Callable[[], str]
+    dial: Dial = open_socket
 
 
 def timeout_of(probe: Object) -> float:
@@ -89,10 +99,10 @@ async def _attempt(probe: Object, target: Target, runtime: Runtime, clock: Clock
         variables = {v["name"]: v["value"] for v in container.get("env") or () if "value" in v}
         return await _exec([expand(word, variables) for word in command], target, runtime, timeout_s)
     if (http := probe.get("httpGet")) is not None:
-        return await probe_http(request_of(http, container, target.ip()), clock, timeout_s)
+        return await probe_http(request_of(http, container, target.ip(), dial=target.dial), clock, timeout_s)
     if (tcp := probe.get("tcpSocket")) is not None:
         host = tcp.get("host") or target.ip()
-        return await _connect(host, resolve_port(tcp["port"], container), clock, timeout_s)
+        return await _connect(target.dial, host, resolve_port(tcp["port"], container), clock, timeout_s)
     if (grpc := probe.get("grpc")) is not None:
         from kajitori.kubelet.probes.grpc import probe_grpc
 
@@ -112,10 +122,10 @@ async def _exec(command: list[str], target: Target, runtime: Runtime, timeout_s:
     return Outcome(result.exit_code == 0, output)
 
 
-async def _connect(host: str, port: int, clock: Clock, timeout_s: float) -> Outcome:
+async def _connect(dial: Dial, host: str, port: int, clock: Clock, timeout_s: float) -> Outcome:
     address = with_port(host, port)
     try:
-        _, writer = await within(clock, timeout_s, asyncio.open_connection(host, port))
+        _, writer = await within(clock, timeout_s, dial(host, port, False))
     except TimeoutError:
         return Outcome(False, f"dial tcp {address}: i/o timeout")
     except socket.gaierror as error:

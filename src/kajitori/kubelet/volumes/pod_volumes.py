@@ -1,6 +1,7 @@
 """Sets up, refreshes and tears down the volumes of one pod, each through its plugin."""
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -27,7 +28,7 @@ from kajitori.kubelet.volumes.ownership import own_by_group
 from kajitori.kubelet.volumes.payload import MissingPart
 from kajitori.kubelet.volumes.persistent import COMMON, check_affinity, persistent_volume, supplemental_group
 from kajitori.kubelet.volumes.problems import VolumePending, VolumeProblem
-from kajitori.kubelet.volumes.sub_path import SUB_PATHS
+from kajitori.kubelet.volumes.sub_path import SUB_PATHS, bind_sub_path, open_sub_path
 
 USES = ("volumeMounts", "volumeDevices")
 
@@ -116,6 +117,23 @@ class PodVolumes:
         """Whether a volume is set up and still there."""
         found = self.mounted.get(name)
         return found is not None and (not found.placement.must_exist or found.path.exists())
+
+    def bind_sub_path(self, volume: Path, relative: str, target: Path, *, make: bool) -> None:
+        """Raises WrongSubPath and OSError."""
+        found = open_sub_path(volume, relative, make=make)
+        try:
+            bind_sub_path(found, target)
+        finally:
+            os.close(found)
+
+    def read_file(self, volume: Path, relative: str, bytes_max: int) -> bytes:
+        """Raises WrongSubPath and OSError."""
+        found = open_sub_path(volume, relative, make=False)
+        try:
+            with Path(f"/proc/self/fd/{found}").open("rb") as file:
+                return file.read(bytes_max)
+        finally:
+            os.close(found)
 
     async def set_up(self, pod: Object, downward: Downward) -> None:
         """Raises VolumeProblem for the first volume that cannot be set up. May be called again. Volumes that no
