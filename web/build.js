@@ -5,26 +5,43 @@ import { build } from "esbuild";
 
 const TARGET = "../src/kajitori/dashboard/static";
 
-const { outputFiles, metafile } = await build({
-  entryPoints: { app: "src/main.tsx", worker: "src/playground/worker.ts" },
+const SHARED = {
   outdir: TARGET,
   chunkNames: "[name]-[hash]",
   bundle: true,
-  splitting: true,
   minify: true,
-  format: "esm",
   target: ["chrome123", "firefox128", "safari17.5"],
   charset: "utf8",
   legalComments: "none",
   metafile: true,
   write: false,
-});
+};
+const builds = await Promise.all([
+  build({
+    ...SHARED,
+    entryPoints: { app: "src/main.tsx", worker: "src/playground/worker.ts" },
+    splitting: true,
+    format: "esm",
+  }),
+  // One file without imports: the dashboard's policy lets a worker load nothing, and Node.js runs it too.
+  build({
+    ...SHARED,
+    entryPoints: { shell: "src/shell/main.ts" },
+    alias: { "node:zlib": "./src/shell/absent.ts", turndown: "./src/shell/absent.ts" },
+    format: "iife",
+  }),
+]);
+const outputFiles = builds.flatMap((each) => each.outputFiles);
+/** The browser build of just-bash already contains these. */
+const PREBUNDLED = ["re2js", "file-type", "strtok3", "token-types", "ieee754", "uint8array-extras"];
+const inputs = [
+  ...builds.flatMap((each) => Object.keys(each.metafile.inputs)),
+  ...PREBUNDLED.map((name) => `node_modules/${name}`),
+];
 
 /** The licence of every package that has code in the bundle. */
 function licences() {
-  const folders = Object.keys(metafile.inputs).flatMap(
-    (path) => path.match(/^.*node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? [],
-  );
+  const folders = inputs.flatMap((path) => path.match(/^.*node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? []);
   const texts = [...new Set(folders)].sort().map((folder) => {
     const { name, version } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
     const file = readdirSync(folder).find((each) => /^licen[cs]e/i.test(each));

@@ -15,6 +15,7 @@ import yaml
 from playwright.sync_api import expect
 
 from kajitori.app.playground.contents import own_files
+from kajitori.app.playground.transcript import type_lines
 from kajitori.upstream.release import MINOR
 from kajitori.upstream.schema_files import version_of
 from tests.support.dashboard import MARKUP, accessibility_faults, deployment, follow, press, shows, watched
@@ -86,18 +87,18 @@ def link_to(site, content):
     return f"{site.url}#/?manifest={base64.urlsafe_b64encode(zlib.compress(content)).decode().rstrip('=')}"
 
 
-def test_the_start_shows_progress_and_downloads_at_most_15_mb(started, site):
+def test_the_start_shows_progress_and_downloads_at_most_17_mb(started, site):
     _, faults, sent = started
     assert faults == []
-    assert 5e6 < sum(sent.values()) <= 15e6
+    assert 5e6 < sum(sent.values()) <= 17e6
     assert all(path.startswith("/courses/kubernetes%20101/") for path in sent)
     licences = (site.directory / "licenses.txt").read_text().lower()
     assert [name for name in ("pyodide", "numpy", "apsw", "pyyaml", "tzdata", "re2js") if name not in licences] == []
 
 
-def test_the_whole_site_has_at_most_15_mb_compressed_and_one_kubernetes_version(site):
+def test_the_whole_site_has_at_most_17_mb_compressed_and_one_kubernetes_version(site):
     files = [each.read_bytes() for each in site.directory.rglob("*") if each.is_file()]
-    assert sum(min(len(each), len(gzip.compress(each, 1))) for each in files) <= 15e6
+    assert sum(min(len(each), len(gzip.compress(each, 1))) for each in files) <= 17e6
     assert {name.split("/")[3] for name in own_files() if "/upstream/schemas/" in name} == {version_of(MINOR)}
 
 
@@ -123,7 +124,7 @@ def test_a_manifest_from_the_editor_runs_and_every_page_shows_it(page, terminal)
     press(page, "Editor", ".dock-bar")
     press(page, "New file", ".dock")
     press(page, "Create", "dialog")
-    page.get_by_role("textbox", name="app.yaml").fill(yaml.safe_dump(deployment("web", 3)))
+    page.get_by_role("textbox", name="app.yaml").fill(yaml.safe_dump(deployment("web", 3, image="nginx")))
     press(page, "Apply", ".editor-pane")
     expect(terminal.output).to_contain_text("deployment.apps/web created")
     assert "successfully rolled out" in terminal.run("kubectl rollout status deployment/web")
@@ -138,7 +139,7 @@ def test_a_manifest_from_the_editor_runs_and_every_page_shows_it(page, terminal)
 
 
 def test_an_action_runs_its_command_and_a_watch_sees_it(page, terminal, site):
-    apply(terminal, yaml.safe_dump(deployment("cart", 1)))
+    apply(terminal, yaml.safe_dump(deployment("cart", 1, image="nginx")))
     terminal.start("kubectl get deployment cart --watch")
     page.goto(f"{site.url}#/resources/deployments.apps/default/cart")
     press(page, "Scale")
@@ -149,6 +150,26 @@ def test_an_action_runs_its_command_and_a_watch_sees_it(page, terminal, site):
     expect(terminal.output).to_contain_text("4/4")
     press(page, "Stop", ".dock")
     expect(terminal.output).to_contain_text("^C")
+
+
+def test_a_transcript_enters_a_container_and_endless_output_stays_text(page, terminal):
+    lines = f"""
+kubectl run flood --image=busybox -- sh -c 'while :; do :; done & yes "$0"' '{MARKUP}'
+kubectl run inside --image=busybox -itq --rm --restart=Never
+for i in 1 2; do
+  echo "$i: $(hostname)"
+done
+sleep 1000
+^C
+exit 3
+"""
+    assert "".join(type_lines(page, lines.splitlines())).endswith(
+        "done\n1: inside\n2: inside\n/ # sleep 1000\n^C\n/ # exit 3\n"
+        "pod default/inside terminated (Error)\n[exit code 3]\n"
+    )
+    assert terminal.run("kubectl logs flood --tail=1") == f"{MARKUP}\n"
+    assert page.locator("[data-markup], .outage").count() == 0
+    terminal.run("kubectl delete pod flood --now")
 
 
 def test_regular_expressions_are_those_of_re2(terminal):
@@ -174,12 +195,12 @@ def test_what_needs_a_key_says_so(terminal):
 
 def test_the_worker_cannot_reach_another_origin(started, site):
     """The other name of the test's own server is another origin."""
-    (worker,) = started[0].workers
     blocked = """(url) => new Promise((resolve) => {
         addEventListener("securitypolicyviolation", (event) => resolve(event.effectiveDirective));
         new EventSource(url);
     })"""
-    assert worker.evaluate(blocked, site.url.replace("127.0.0.1", "localhost")) == "connect-src"
+    other = site.url.replace("127.0.0.1", "localhost")
+    assert {worker.evaluate(blocked, other) for worker in started[0].workers} == {"connect-src"}
 
 
 def test_a_shared_manifest_is_shown_as_text_and_applies_nothing(page, terminal, site):
@@ -252,7 +273,7 @@ def test_a_lesson_survives_a_reload_and_one_beside_the_site_runs_a_scoring_funct
 
 
 def test_a_second_tab_continues_the_cluster_on_the_same_view_and_reset_deletes_it(page, terminal, site):
-    apply(terminal, yaml.safe_dump(deployment("kept")))
+    apply(terminal, yaml.safe_dump(deployment("kept", image="nginx")))
     terminal.run("kubectl rollout status deployment/kept; echo text > kept.txt; sleep 1.2")
     pods = terminal.run(listing := "kubectl get pods -l app=kept -o jsonpath='{..uid} {..podIP}'")
     terminal.run("kubectl create configmap last")

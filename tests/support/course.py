@@ -9,10 +9,12 @@ from kajitori.dashboard.backend import Backend
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
+from kajitori.kit import threads
 from kajitori.kit.clock import VirtualClock
 from kajitori.learn.playground.cluster import running
 from kajitori.learn.shell.session import Shell
 from kajitori.storage.memory import MemoryStorage
+from kajitori.testing.node import InlineExecutor
 from tests.support.shell import run
 
 WAIT_S = 120
@@ -33,9 +35,11 @@ async def driven(clock, awaitable):
 class Learner:
     def __init__(self, playground, clock, own):
         self.clock = clock
-        self.cluster = Cluster(ServerWire(playground.server, ADMIN, "test"), clock)
+        self.cluster = Cluster(ServerWire(playground.server, ADMIN, "test"), clock, playground.nodes)
         self.client = self.cluster.client
-        self.shell = Shell(self.cluster.connection, clock)
+        self.shell = Shell(self.cluster.connection, clock, containers=playground.nodes)
+        self.nodes, self.notes = playground.nodes, []
+        self.nodes.on_note = self.notes.append
         self._backend = Backend(self.cluster, Course(own, playground.scoring))
 
     async def call(self, call, /, **params):
@@ -58,8 +62,12 @@ class Learner:
 
 
 @asynccontextmanager
-async def learning(own=()):
+async def learning(own=(), storage=None, images=None):
     clock = VirtualClock()
+    asyncio.get_running_loop().set_default_executor(InlineExecutor())
+    threads.EXECUTOR.set(InlineExecutor())
     async with AsyncExitStack() as stack:
-        started = stack.enter_async_context(running(MemoryStorage(), None, clock))
-        yield Learner(await driven(clock, started), clock, own)
+        started = stack.enter_async_context(running(storage or MemoryStorage(), None, clock, table=images))
+        learner = Learner(await driven(clock, started), clock, own)
+        stack.push_async_callback(learner.shell.close)
+        yield learner

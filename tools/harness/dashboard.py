@@ -101,6 +101,7 @@ class Terminal:
 
     def run(self, text: str) -> str:
         """Waits for the end of a command, and returns its output and errors."""
+        self.page.locator(".prompt:not(.busy)").wait_for()
         self.start(text)
         self.page.locator(".prompt:not(.busy)").wait_for()
         printed = self.output.locator(".typed:not(:has(~ .typed)) ~ pre").all_text_contents()

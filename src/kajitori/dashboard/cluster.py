@@ -11,7 +11,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import WireClient, error_of
 from kajitori.client.wire import WireResponse, read_all
 from kajitori.kit.clock import Clock
-from kajitori.learn.shell.call import Connection
+from kajitori.learn.shell.call import Connection, Containers
 
 USER_AGENT = "kajitori-dashboard"
 
@@ -26,7 +26,8 @@ def problem_of(error: StatusError | Disconnected) -> Object:
 class Cluster:
     """A `Wire`."""
 
-    def __init__(self, connection: Connection, clock: Clock) -> None:
+    def __init__(self, connection: Connection, clock: Clock, containers: Containers | None = None) -> None:
+        self.containers = containers
         self.connection = connection
         self.clock = clock
         self.client = WireClient(self)

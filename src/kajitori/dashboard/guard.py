@@ -20,7 +20,7 @@ def security_headers(host: str = "", nonce: str = "") -> dict[str, str]:
         "img-src 'self'",
         f"connect-src 'self' ws://{host}",
         "require-trusted-types-for 'script'",
-        "trusted-types 'none'",
+        "trusted-types worker",
     )
     policy = ("default-src 'none'", "base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'")
     return {

@@ -11,7 +11,9 @@ from kajitori.dashboard.session import Session
 from kajitori.kit.websocket import PROTOCOL_ERROR, WebSocket, WebSocketError
 
 
-async def serve(cluster: Cluster, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def serve(
+    cluster: Cluster, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, read_only: bool
+) -> None:
     """Returns when the tab is gone."""
 
     async def send(update: bytes) -> None:
@@ -19,7 +21,7 @@ async def serve(cluster: Cluster, reader: asyncio.StreamReader, writer: asyncio.
         await writer.drain()
 
     try:
-        await Session(cluster, send).run(_messages(reader, writer))
+        await Session(cluster, send, read_only=read_only).run(_messages(reader, writer))
     except (orjson.JSONDecodeError, BadRequest) as error:
         writer.write(WebSocket.close(PROTOCOL_ERROR, str(error)))
     except WebSocketError as error:

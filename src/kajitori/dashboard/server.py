@@ -4,7 +4,7 @@ GET  /, /resources/..., /static/FILE    the page; it holds no data and needs no 
 POST /sign-in                           exchanges the one-time code for the token
 POST /call/NAME                         a query or change of `calls.py`
 POST /kubectl                           an action; the response is its output as JSON lines
-POST /shell                             the same for a command of the page's terminal
+POST /shell                             the same for a command line; the page's terminals use /live
 GET  /live, /terminal                   WebSockets
 
 The last four take the kubeconfig's context as `?context=NAME`.
@@ -146,7 +146,7 @@ class Dashboard:
         elif route == ("GET", "/live"):
             _upgrade(request, writer)
             with context.tab():
-                await live_socket.serve(context.cluster, reader, writer)
+                await live_socket.serve(context.cluster, reader, writer, read_only=self._settings.read_only)
         elif route == ("GET", "/terminal"):
             path = terminal.exec_path(Params({name: request.value(name) for name in request.query}))
             _upgrade(request, writer)

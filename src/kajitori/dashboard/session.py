@@ -3,6 +3,8 @@
 The tab sends `{"op": "open", "id", "feed", "params"}`, `{"op": "close", "id"}` and `{"op": "next"}`. It gets
 `{ID: UPDATE, ...}`, and nothing more until it sends `next`: a browser reads a socket even while its page is busy or
 hidden, so TCP alone would let a queue grow there.
+
+Its `terminals` send `{"op": "terminal", "id", "text", "more"}`, and get `{"terminal": ID, "messages"}` at once.
 """
 
 import asyncio
@@ -19,8 +21,9 @@ from kajitori.dashboard.feed import Feed
 from kajitori.dashboard.log_feed import LogFeed
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.row_feed import RowFeed
+from kajitori.dashboard.terminals import Terminal
 
-FEEDS_MAX = 64
+FEEDS_MAX, TERMINALS_MAX = 64, 8
 PAUSE_S = 0.05
 """The shortest time between two updates."""
 _FEEDS: Mapping[str, Callable[[Cluster, Callable[[], None], Params], Feed]] = {"rows": RowFeed, "logs": LogFeed}
@@ -31,8 +34,9 @@ log = logging.getLogger(__name__)
 class Session:
     """`send` delivers an update to the tab."""
 
-    def __init__(self, cluster: Cluster, send: Callable[[bytes], Awaitable[None]]) -> None:
-        self._cluster, self._deliver = cluster, send
+    def __init__(self, cluster: Cluster, send: Callable[[bytes], Awaitable[None]], *, read_only: bool = True) -> None:
+        self._cluster, self._deliver, self._read_only = cluster, send, read_only
+        self._terminals: dict[int, tuple[Terminal, asyncio.Task[None]]] = {}
         self._feeds: dict[str, tuple[Feed, asyncio.Task[None]]] = {}
         self._failed: dict[str, Object] = {}
         self._changed, self._wanted = asyncio.Event(), asyncio.Event()
@@ -45,7 +49,7 @@ class Session:
             async for message in messages:
                 self._obey(Params(orjson.loads(message)))
         finally:
-            tasks = [sender, *(task for _, task in self._feeds.values())]
+            tasks = [sender, *(task for _, task in (*self._feeds.values(), *self._terminals.values()))]
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
@@ -54,6 +58,9 @@ class Session:
         operation, key = message.text("op"), str(message.number("id"))
         if operation == "next":
             self._wanted.set()
+            return
+        if operation == "terminal":
+            self._terminal(message.number("id")).receive(message.text("text"), is_last=not message.flag("more"))
             return
         if operation not in ("open", "close") or len(self._failed) > FEEDS_MAX:
             raise BadRequest(f"unexpected operation {operation!r}")
@@ -65,6 +72,17 @@ class Session:
                 self._open(key, message.text("feed"), Params(message.document("params")))
             except StatusError as error:
                 self._fail(key, error)
+
+    def _terminal(self, number: int) -> Terminal:
+        async def send(messages: list[Object]) -> None:
+            await self._deliver(orjson.dumps({"terminal": number, "messages": messages}))
+
+        if number not in self._terminals:
+            if len(self._terminals) >= TERMINALS_MAX:
+                raise BadRequest(f"a tab has at most {TERMINALS_MAX} terminals")
+            terminal = Terminal(self._cluster, send, read_only=self._read_only)
+            self._terminals[number] = terminal, asyncio.create_task(terminal.run())
+        return self._terminals[number][0]
 
     def _open(self, key: str, name: str, params: Params) -> None:
         if name not in _FEEDS:

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 from contextlib import aclosing
+from pathlib import Path
 
 import pytest
 
@@ -13,7 +14,8 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.learn.shell.call import Output, Program
 from kajitori.learn.shell.programs import PROGRAMS
 from kajitori.learn.shell.session import Exit, Shell
-from kajitori.learn.shell.syntax import is_complete
+from kajitori.learn.shell.streams import Keyboard
+from tests.support.course import driven
 from tests.support.shell import Result, run
 
 pytestmark = pytest.mark.anyio
@@ -36,6 +38,7 @@ AS_IN_BASH = [
     "head -n 1 a.yaml; tail -2 a.yaml; tail -n +6 a.yaml; head b.yaml; grep no b.yaml",
     "sort a.yaml | uniq -c; sort -ru a.yaml; cat a.yaml | wc",
     "echo -n 日本語 | base64; echo c2VjcmV0 | base64 --decode",
+    *(Path(__file__).with_name("as_in_bash.txt").read_text("utf-8").splitlines()),
 ]
 
 
@@ -49,26 +52,22 @@ async def test_output_and_exit_code_are_those_of_bash(text, tmp_path):
     for name, content in FILES.items():
         (tmp_path / name).write_text(content)
     environment = {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8"}
-    real = subprocess.run(["bash", "-c", text], cwd=tmp_path, env=environment, capture_output=True, check=False)
-    found = await run(shell(), text)
-    assert (found.out, found.code) == (real.stdout.decode(), real.returncode)
+    real = subprocess.run(
+        ["bash", "-c", text], cwd=tmp_path, env=environment, input=b"", capture_output=True, check=False
+    )
+    terminal = shell()
+    found = await driven(terminal.context.clock, run(terminal, text))
+    await terminal.close()
+    assert (found.out, found.code) == (real.stdout.decode(), real.returncode), found.err
 
 
 @pytest.mark.parametrize(
     ("text", "named"),
     [
-        ("echo $HOME", "variable expansion"),
-        ('echo "${a}"', "variable expansion"),
-        ("cat <<EOF\n$(NAME)\nEOF", "command substitution"),
-        ("echo `ls`", "command substitution"),
-        ("sleep 1 &", "background job"),
-        ("(ls)", "subshell"),
-        ("for a in b; do ls; done", "keyword `for`"),
-        ("A=b ls", "assigning a variable"),
-        ("echo {a,b}", "brace expansion"),
-        ("echo a > /tmp/b", "directories"),
-        ("grep -P a", "option -P"),
-        ("vi a.yaml", "vi: this command"),
+        ("ls | tee >(cat)", ">(...)"),
+        ("sort --parallel=2 a.yaml", "--parallel"),
+        ("xargs --open-tty", "--open-tty"),
+        ("helm list", "helm: this command"),
     ],
 )
 async def test_what_is_not_implemented_is_rejected_by_name(text, named):
@@ -81,9 +80,31 @@ async def test_a_familiar_program_that_is_missing_names_its_substitute():
     assert "not available here; press Editor" in (await run(shell(), "vim a.yaml")).err
 
 
-def test_open_constructs_ask_for_another_line():
-    assert not any(map(is_complete, ("echo 'a", 'echo "a', "echo a \\", "ls |", "ls &&\n", "cat <<E", "cat <<E\na")))
-    assert all(map(is_complete, ("", "ls", "cat <<E\na\nE", "echo $a")))
+async def test_a_terminal_keeps_its_state_between_lines_and_shares_none():
+    terminal = shell()
+    await run(terminal, "a=1; export b=2; c=(3 4); f() { echo f$1; }; alias g='f 5'; mkdir d; cd d; false")
+    found = await run(terminal, "echo $? $a ${c[1]}; sh -c 'echo $a$b'; g; echo x > e")
+    assert found == Result("1 1 4\n2\nf5\n")
+    assert terminal.context.files["d/e"] == "x\n"
+    assert await run(shell(), "echo $a$b") == Result("\n")
+
+
+async def test_the_files_and_the_environment_of_the_host_are_out_of_reach(tmp_path, monkeypatch):
+    monkeypatch.setenv("OF_THE_HOST", "private")
+    (tmp_path / "own").write_text("private")
+    found = await run(shell(), f"env; cat {tmp_path}/own; grep . ../..{tmp_path}/own; mkdir -p {tmp_path}/new")
+    assert "private" not in found.out and found.err.count("No such file") == 2
+    assert not (tmp_path / "new").exists()
+
+
+@pytest.mark.parametrize("text", ["while :; do :; done", "yes > /dev/null", "sleep 100 | cat", "a=$(sleep 100)", "cat"])
+async def test_ctrl_c_ends_the_whole_line(text, monkeypatch):
+    monkeypatch.setattr("kajitori.learn.shell.pace.BURST_STEPS", 5)
+    terminal, keyboard = shell(), Keyboard()
+    terminal.context.clock.call_later(0.01, keyboard.interrupt)
+    async with aclosing(terminal.run(f"{text}; echo after", keyboard)) as events:
+        assert await driven(terminal.context.clock, anext(events)) == Exit(130)
+    assert await driven(terminal.context.clock, run(terminal, "echo $?")) == Result("130\n")
 
 
 async def test_arguments_are_not_interpreted():
@@ -115,6 +136,4 @@ async def test_a_program_that_writes_without_end_fails():
 
     terminal = shell(programs={"flood": Program(flood, "")})
     assert "exceeds 16 MiB" in (await run(terminal, "flood")).err
-    assert await run(terminal, "flood > a") == Result(
-        "", "sh: a: the files would exceed 16 MiB: remove one with rm\n", 1
-    )
+    assert await run(terminal, "flood > a") == Result("", "flood: /root/a: No space left on device\n", 1)

@@ -62,8 +62,8 @@ FAILURES = {
     "-i empty.example.com/shop": (0, "HTTP/1.1 503 Service Unavailable"),
     "-f other.localhost": (22, "returned error: 404"),
     "ftp://shop": (3, "not an HTTP URL"),
-    "-X POST shop": (2, "-X is not available here"),
-    "-H 'Cookie: a' shop": (2, "only Host"),
+    "--proxy x shop": (2, "--proxy is not available here"),
+    "-w '%{size}' shop": (2, "%{size} is not available here"),
     "--repeat 1001 shop": (2, "from 1 to 1000"),
 }
 

@@ -12,8 +12,8 @@ import re
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
-from kajitori.learn.shell.syntax import is_complete, parse
 from tools.compare.kubectl.sides import Result, both_sides
+from tools.harness.commands import split_commands
 
 SCRIPTS = Path(__file__).parent
 _AGE = re.compile(r"<invalid>|(?<= )(\d+[smhdy])+(?=[ )\n])|^(\d+[smhdy])+(?= )", re.MULTILINE)
@@ -21,13 +21,7 @@ _LOG_PREFIX = re.compile(r"^[IWE]\d{4} [\d:.]+ +\d+ (reflector.*\n|\w+\.go:\d+\]
 
 
 def commands_of(script: Path) -> Iterator[str]:
-    text = ""
-    for line in script.read_text("utf-8").splitlines():
-        if is_complete(text := text + line):
-            yield from [text] * bool(parse(text))
-            text = ""
-        else:
-            text += "\n"
+    return split_commands(script.read_text("utf-8"))
 
 
 def _lines(command: str, result: Result) -> list[str]:

@@ -78,7 +78,7 @@ export function call<N extends keyof Calls>(name: N, params: Calls[N][0]): Promi
   return transport.call(name, params) as Promise<Calls[N][1]>;
 }
 
-export function stream<M>(name: "kubectl" | "shell", params: object, abort: AbortSignal): AsyncIterable<M> {
+function stream<M>(name: "kubectl", params: object, abort: AbortSignal): AsyncIterable<M> {
   return transport.stream(name, params, abort) as AsyncIterable<M>;
 }
 

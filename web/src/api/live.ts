@@ -9,6 +9,14 @@ interface Subscription {
   isFirst: boolean;
 }
 
+export interface TerminalHandlers {
+  receive(messages: never[]): void;
+  /** Its shell has ended with the connection. */
+  lost(): void;
+}
+
+/** The server bounds the size of a message. */
+const PIECE_CHARACTERS = 200_000;
 const RECONNECT_MS = 1000;
 /** After an update the page rests this many times as long as the update took, so that input stays responsive. */
 const REST_FACTOR = 5;
@@ -16,7 +24,11 @@ const REST_MS_MAX = 1000;
 
 const subscriptions = new Map<number, Subscription>();
 let sendText: ((text: string) => void) | undefined;
+let isOpen = false;
 let lastId = 0;
+const terminals = new Map<number, TerminalHandlers>();
+/** Messages of terminals that wait for the connection. */
+let unsent: object[] = [];
 
 function send(message: object): void {
   sendText?.(JSON.stringify(message));
@@ -29,11 +41,16 @@ function open(id: number, subscription: Subscription): void {
 
 function receive(text: string): void {
   const began = performance.now();
+  const updates = JSON.parse(text);
+  if (updates.terminal) {
+    terminals.get(updates.terminal)?.receive(updates.messages);
+    return;
+  }
   // A hidden tab gets no animation frame, so the server merges its updates until it is shown again.
   requestAnimationFrame(() => {
     setTimeout(() => send({ op: "next" }), Math.min(REST_FACTOR * (performance.now() - began), REST_MS_MAX));
   });
-  for (const [id, update] of Object.entries(JSON.parse(text))) {
+  for (const [id, update] of Object.entries(updates)) {
     const subscription = subscriptions.get(Number(id));
     if (!subscription) continue;
     subscription.receive(update, subscription.isFirst);
@@ -44,11 +61,16 @@ function receive(text: string): void {
 export function connect(): void {
   sendText ??= openLive({
     onOpen() {
+      isOpen = true;
+      unsent.splice(0).forEach(send);
       for (const [id, subscription] of subscriptions) open(id, subscription);
     },
     onMessage: receive,
     onClose() {
       sendText = undefined;
+      isOpen = false;
+      unsent = [];
+      for (const each of terminals.values()) each.lost();
       if (!signedOut.value) setTimeout(connect, RECONNECT_MS);
     },
   });
@@ -63,5 +85,22 @@ export function subscribe<U>(feed: string, params: object, receive: (update: U, 
   return () => {
     subscriptions.delete(id);
     send({ op: "close", id });
+  };
+}
+
+/** Returns the function that sends a message; see `kajitori/dashboard/terminals.py`. */
+export function openTerminal(handlers: TerminalHandlers): (message: object) => void {
+  const id = ++lastId;
+  terminals.set(id, handlers);
+  return (message) => {
+    // Half of a surrogate pair is not valid for Python, and a piece must not end within a pair.
+    const text = JSON.stringify(message, (_, value) =>
+      typeof value === "string" ? value.replace(/\p{Cs}/gu, "\ufffd") : value,
+    ).replace(/[\ud800-\udfff]/g, (half) => `\\u${half.charCodeAt(0).toString(16)}`);
+    for (let start = 0; start < text.length; start += PIECE_CHARACTERS) {
+      const end = start + PIECE_CHARACTERS;
+      unsent.push({ op: "terminal", id, text: text.slice(start, end), more: end < text.length });
+    }
+    if (isOpen) unsent.splice(0).forEach(send);
   };
 }

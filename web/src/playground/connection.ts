@@ -1,14 +1,12 @@
 /** Starts the worker, and carries the page's requests to it. */
-import { computed, signal } from "@preact/signals";
+import { computed, effect, signal } from "@preact/signals";
 import { type LiveHandlers, Rejected, type Transport } from "../api/transport";
+import { language } from "../lib/preferences";
 import { BASE } from "../lib/site";
 import { forgetStored } from "../lib/storage";
+import { Interpreter, newWorker } from "../lib/workers";
 import { Database } from "./database";
 import type { FromWorker, Manifest, ToWorker } from "./messages";
-
-declare const trustedTypes:
-  | { createPolicy(name: string, rules: object): { createScriptURL(url: string): string } }
-  | undefined;
 
 const DATABASE = `kajitori:${BASE}`;
 const PING_MS = 1000;
@@ -27,11 +25,14 @@ let live: LiveHandlers | undefined;
 let lastId = 0;
 
 const send = (message: ToWorker) => worker?.postMessage(message);
+/** That of all containers. */
+const interpreter = new Interpreter((text) => send({ op: "engine", text }));
 
 function receive(message: FromWorker): void {
   missed.value = 0;
   if (message.pong) return;
   if (message.id) receivers.get(message.id)?.(message);
+  else if (message.engine) interpreter.send(message.engine);
   else if (message.live) live?.onMessage(message.live);
   else state.value = { ...state.value, ...message };
 }
@@ -39,16 +40,13 @@ function receive(message: FromWorker): void {
 export function startWorker(): void {
   const manifest: Manifest = JSON.parse(document.documentElement.dataset.playground ?? "");
   for (const folder of ["runtime", "static"] as const) manifest[folder] = new URL(manifest[folder], location.href).href;
-  // A worker from a blob inherits the page's Content-Security-Policy; one from a file would need the server's headers.
-  const source = `import ${JSON.stringify(`${manifest.static}/worker.js`)};`;
-  let url = URL.createObjectURL(new Blob([source], { type: "text/javascript" }));
-  if (typeof trustedTypes !== "undefined") {
-    url = trustedTypes.createPolicy("worker", { createScriptURL: (own: string) => own }).createScriptURL(url);
-  }
-  worker = new Worker(url, { type: "module" });
+  worker = newWorker("worker.js");
   worker.onmessage = ({ data }: MessageEvent<FromWorker[]>) => data.forEach(receive);
   worker.onerror = (event) => receive({ failed: event.message ?? `${manifest.static}/worker.js did not load` });
-  send({ op: "start", manifest, database: DATABASE });
+  send({ op: "start", manifest, database: DATABASE, images: new URL("images.yaml", location.href).href });
+  effect(() => {
+    if (state.value.ready) send({ op: "language", text: language.value });
+  });
   setInterval(() => {
     if (!state.value.ready) return;
     missed.value++;

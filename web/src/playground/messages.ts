@@ -11,11 +11,11 @@ export interface Manifest {
 }
 
 export type ToWorker =
-  | { op: "start"; manifest: Manifest; database: string }
+  | { op: "start"; manifest: Manifest; database: string; images: string }
   | { op: "call" | "stream"; id: number; name: string; params: object }
   | { op: "ping" }
   | { op: "abort"; id: number }
-  | { op: "live"; text: string };
+  | { op: "live" | "engine" | "language"; text: string };
 
 export type Stage = "download" | "python" | "cluster";
 
@@ -32,6 +32,7 @@ export interface FromWorker {
   /** The response to a ping. */
   pong?: true;
   live?: string;
+  engine?: string;
   id?: number;
   item?: unknown;
   result?: unknown;

@@ -15,7 +15,7 @@ export interface Cluster {
 
 export interface Python {
   FS: FileSystem;
-  pyimport(name: string): { Worker(saved: string, journal: string): Cluster };
+  pyimport(name: string): { Worker(saved: string, journal: string, images: string): Cluster };
 }
 
 const TAR_BLOCK = 512;

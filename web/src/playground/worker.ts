@@ -11,6 +11,7 @@ interface Turn {
 }
 
 const JOURNAL = "/tmp/journal.db";
+const IMAGES = "/tmp/images.yaml";
 
 let cluster: Cluster | undefined;
 let python: Python;
@@ -69,7 +70,15 @@ soon.port1.onmessage = () => {
   else if (delay !== null) timer = setTimeout(requestTurn, Math.ceil(delay * 1000));
 };
 
-async function start(manifest: Manifest, name: string): Promise<void> {
+/** The teacher's table of images. Some servers send their first page for a missing file. */
+async function fetchImages(url: string): Promise<Uint8Array> {
+  const response = await fetch(url, { cache: "no-cache" }).catch(() => null);
+  const exists = response?.ok && !response.headers.get("Content-Type")?.includes("html");
+  return new Uint8Array(exists ? await response.arrayBuffer() : new ArrayBuffer(0));
+}
+
+async function start(manifest: Manifest, name: string, imagesUrl: string): Promise<void> {
+  const images = fetchImages(imagesUrl);
   python = await startPython(manifest, send);
   send({ stage: "cluster" });
   const { Worker } = python.pyimport("kajitori.app.playground.worker");
@@ -80,14 +89,15 @@ async function start(manifest: Manifest, name: string): Promise<void> {
   // An empty write finds out at once whether this tab is still the owner.
   tabs.onmessage = () => database?.save({ store: {} }).catch(stopSaving);
   if (saved?.journal) python.FS.writeFile(JOURNAL, saved.journal);
-  cluster = Worker(JSON.stringify(saved?.store ?? {}), JOURNAL);
+  python.FS.writeFile(IMAGES, await images);
+  cluster = Worker(JSON.stringify(saved?.store ?? {}), JOURNAL, IMAGES);
   requestTurn();
 }
 
 addEventListener("error", (event) => end({ failed: event.message }));
 addEventListener("message", ({ data }: MessageEvent<ToWorker>) => {
   if (data.op === "start") {
-    start(data.manifest, data.database).catch((error) => end({ failed: String(error) }));
+    start(data.manifest, data.database, data.images).catch((error) => end({ failed: String(error) }));
   } else if (data.op === "ping") {
     send({ pong: true });
   } else {

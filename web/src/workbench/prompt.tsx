@@ -1,7 +1,6 @@
 /** The command line. It is a plain text area, so input methods, pasting and screen readers work as everywhere. */
 import type { RefObject } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { oneNamespace } from "../api/cluster";
 import { t } from "../lib/text";
 import { isComplete } from "./input";
 import { history, type Session } from "./session";
@@ -27,6 +26,8 @@ export function Prompt({ session, input }: { session: Session; input: RefObject<
   /** How far back the history is shown, and the text that was typed before. */
   const browsing = useRef({ steps: 0, typed: "" }).current;
   const draft = session.draft.value;
+  const isReading = session.reading.value !== null;
+  const isBusy = session.running.value && !isReading;
   useLayoutEffect(() => {
     if (!input.current) return;
     input.current.style.height = "0";
@@ -47,14 +48,14 @@ export function Prompt({ session, input }: { session: Session; input: RefObject<
 
   function enter(box: HTMLTextAreaElement): boolean {
     const text = box.value;
-    if (!isComplete(text)) return false;
-    if (session.running.value) {
+    if (session.reading.value !== "" && !isComplete(text)) return false;
+    if (session.running.value && session.reading.value === null) {
       if (text.trim()) session.noteBusy();
       return true;
     }
     browsing.steps = 0;
     box.value = "";
-    void session.run(text.replace(/\n+$/, ""));
+    session.run(text.replace(/\n+$/, ""));
     return true;
   }
 
@@ -65,8 +66,12 @@ export function Prompt({ session, input }: { session: Session; input: RefObject<
     }
     if (event.key === "Enter") return enter(box);
     if (event.key === "ArrowUp" || event.key === "ArrowDown") return browse(box, event.key === "ArrowUp" ? 1 : -1);
-    if (!event.ctrlKey) return false;
+    return event.ctrlKey && pressWithControl(event, box);
+  }
+
+  function pressWithControl(event: KeyboardEvent, box: HTMLTextAreaElement): boolean {
     if (event.key === "l") session.clear();
+    else if (event.key === "d" && isReading && !box.value) session.enter("");
     else if (event.key === "c" && box.selectionStart === box.selectionEnd) {
       browsing.steps = 0;
       session.interrupt();
@@ -76,9 +81,9 @@ export function Prompt({ session, input }: { session: Session; input: RefObject<
   }
 
   return (
-    <div class={session.running.value ? "prompt busy" : "prompt"}>
-      <span class="sign" title="Namespace">
-        {oneNamespace()} ${" "}
+    <div class={isBusy ? "prompt busy" : "prompt"} data-exit={session.exitCode}>
+      <span class="sign" title={isReading ? undefined : "Namespace"}>
+        {session.prompt}
       </span>
       <textarea
         ref={input}
@@ -86,7 +91,7 @@ export function Prompt({ session, input }: { session: Session; input: RefObject<
         value={draft}
         maxLength={INPUT_MAX}
         aria-label={t("Command", "コマンド")}
-        placeholder={session.running.value ? t("Running. Ctrl-C stops it.", "実行中です。Ctrl-Cで停止します。") : ""}
+        placeholder={isBusy ? t("Running. Ctrl-C stops it.", "実行中です。Ctrl-Cで停止します。") : ""}
         autocapitalize="off"
         autocomplete="off"
         spellcheck={false}

@@ -1,18 +1,23 @@
 /** One terminal: its output, its prompt and its running command. It outlives the pane that shows it. */
 import { signal } from "@preact/signals";
 import { oneNamespace } from "../api/cluster";
-import { problemOf, stream } from "../api/http";
+import { openTerminal } from "../api/live";
+import { language } from "../lib/preferences";
 import { setParams } from "../lib/router";
 import { stored } from "../lib/storage";
 import { t } from "../lib/text";
+import { Interpreter } from "../lib/workers";
 import { commandsEnded } from ".";
 import { deleteFile, fileProblem, files, writeFile } from "./files";
+import { requests } from "./requests";
 
 /** Older output is dropped. */
 const CHARACTERS_MAX = 200_000;
 const ENTRIES_MAX = 500;
 /** Output is appended in pieces of this size, so that the browser lays out only the last one again. */
 const PIECE_CHARACTERS = 4000;
+/** A program may print thousands of pieces in a second. */
+const RENDER_MS = 50;
 const HISTORY_MAX = 200;
 const HISTORY_ENTRY_MAX = 5000;
 /** What an input method or a word processor puts in place of spaces, hyphens, quotes and letters. */
@@ -28,15 +33,22 @@ export interface Entry {
   id: number;
   kind: "typed" | "stdout" | "stderr";
   text: string;
-  namespace: string;
+  /** What stood before a typed text. */
+  prompt: string;
 }
 
-/** See `kajitori/dashboard/commands.py`. */
+/** See `kajitori/dashboard/terminals.py`. */
 interface Message {
   stdout?: string;
   stderr?: string;
   files?: Record<string, string | null>;
   namespace?: string;
+  note?: string;
+  prompt?: string | null;
+  engine?: string;
+  ask?: number;
+  name?: string;
+  params?: unknown;
   exit?: number;
 }
 
@@ -47,44 +59,79 @@ export class Session {
   readonly entries = signal<Entry[]>([]);
   readonly draft = signal("");
   readonly running = signal<AbortController | null>(null);
+  /** The prompt of a running program that waits for a line. */
+  readonly reading = signal<string | null>(null);
+  /** That of the last command, for transcripts. */
+  exitCode = 0;
+  private readonly send = openTerminal({
+    receive: (messages: Message[]) => {
+      for (const message of messages) this.receive(message);
+    },
+    lost: () => {
+      if (this.running.value) this.receive({ note: t("the connection was lost\n", "接続が切れました\n"), exit: 0 });
+    },
+  });
+  private readonly interpreter = new Interpreter((engine) => this.send({ engine }));
+  /** What `entries` shows after the next `render`. */
+  private printed: Entry[] = [];
+  private timer = 0;
+  private command = "";
 
-  async run(text: string): Promise<void> {
+  get prompt(): string {
+    return this.reading.value ?? `${oneNamespace()} $ `;
+  }
+
+  /** Runs a command, or gives a line to the program that waits for one. */
+  run(text: string): void {
+    const { value: prompt } = this.reading;
+    this.exitCode = 0;
     this.print("typed", text);
-    if (!text.trim()) return;
-    if (text.length <= HISTORY_ENTRY_MAX) {
+    if (text.trim() && text.length <= HISTORY_ENTRY_MAX && prompt !== "") {
       history.value = [...history.value.filter((each) => each !== text), text].slice(-HISTORY_MAX);
     }
-    if (text.trim() === "clear") return this.clear();
-    const abort = new AbortController();
-    this.running.value = abort;
-    const params = { text, files: Object.fromEntries(files.value), namespace: oneNamespace() };
-    try {
-      let hasEnded = false;
-      for await (const message of stream<Message>("shell", params, abort.signal)) {
-        this.receive(message);
-        hasEnded = message.exit !== undefined;
-        if (message.exit) this.noteLookalike(text);
-      }
-      if (!hasEnded) throw new Error(t("the connection was lost", "接続が切れました"));
-    } catch (error) {
-      this.print("stderr", abort.signal.aborted ? "^C\n" : `${problemOf(error).message}\n`);
+    if (text.trim() === "clear" && prompt !== "") {
+      this.clear();
+    } else if (prompt !== null) {
+      this.enter(`${text}\n`);
+    } else if (text.trim()) {
+      this.command = text;
+      this.running.value = new AbortController();
+      this.interpreter.start();
+      this.send({
+        run: text,
+        files: Object.fromEntries(files.value),
+        namespace: oneNamespace(),
+        language: language.value,
+      });
     }
-    this.running.value = null;
-    commandsEnded.value++;
+  }
+
+  /** An empty text is Ctrl-D. */
+  enter(text: string): void {
+    this.reading.value = null;
+    this.send({ enter: text });
   }
 
   /** Ctrl-C: ends the running command, or drops the text on the prompt. */
   interrupt(): void {
-    if (this.running.value) {
-      this.running.value.abort();
+    if (this.running.value) this.send({ interrupt: true });
+    if (this.running.value && this.reading.value === null) {
+      this.print("stderr", "^C\n");
     } else {
       this.print("typed", `${this.draft.value}^C`);
       this.draft.value = "";
     }
   }
 
+  /** Unlike Ctrl-C, this also leaves the shell of a container. */
+  stop(): void {
+    if (this.reading.value) this.enter("");
+    else this.interrupt();
+  }
+
   clear(): void {
-    this.entries.value = [];
+    this.printed = [];
+    this.render();
   }
 
   /** For Enter while a command runs. The text stays on the prompt. */
@@ -93,7 +140,7 @@ export class Session {
       "[A command is still running. Ctrl-C stops it.]\n",
       "[前のコマンドを実行中です。Ctrl-Cで停止できます。]\n",
     );
-    if (!this.entries.value.at(-1)?.text.endsWith(note)) this.print("stderr", note);
+    if (!this.printed.at(-1)?.text.endsWith(note)) this.print("stderr", note);
   }
 
   private noteLookalike(text: string): void {
@@ -107,7 +154,33 @@ export class Session {
     this.print("stderr", note);
   }
 
-  private receive({ stdout, stderr, files = {}, namespace }: Message): void {
+  private receive(message: Message): void {
+    const { engine, ask, prompt, exit } = message;
+    if (engine) this.interpreter.send(engine);
+    if (ask) void this.answer(message);
+    this.show(message);
+    if (exit) this.noteLookalike(this.command);
+    if (prompt === undefined && exit === undefined) return;
+    this.render();
+    this.reading.value = prompt ?? null;
+    if (exit === undefined) return;
+    this.exitCode = exit;
+    this.running.value?.abort();
+    this.running.value = null;
+    commandsEnded.value++;
+  }
+
+  private async answer({ ask: answer, name = "", params }: Message): Promise<void> {
+    const { signal: ended } = this.running.value ?? new AbortController();
+    try {
+      this.send({ answer, result: await requests[name]?.(params as never, ended) });
+    } catch (error) {
+      this.send({ answer, error: (error as Error).message });
+    }
+  }
+
+  private show({ stdout, stderr, note, files = {}, namespace }: Message): void {
+    if (note) this.print("stderr", note);
     if (stdout) this.print("stdout", stdout);
     if (stderr) this.print("stderr", stderr);
     if (namespace) setParams({ namespace });
@@ -118,19 +191,26 @@ export class Session {
   }
 
   private print(kind: Entry["kind"], text: string): void {
-    const all = [...this.entries.value];
+    const all = this.printed;
     const last = all.at(-1);
     const continues = last?.kind === kind && kind !== "typed";
     if (continues && (last.text.length < PIECE_CHARACTERS || !last.text.endsWith("\n"))) {
       all[all.length - 1] = { ...last, text: bounded(last.text + text) };
     } else {
-      all.push({ id: ++lastId, kind, text: bounded(text), namespace: oneNamespace() });
+      all.push({ id: ++lastId, kind, text: bounded(text), prompt: this.prompt });
     }
     let characters = all.reduce((sum, entry) => sum + entry.text.length, 0);
     while (all.length > ENTRIES_MAX || (all.length > 1 && characters > CHARACTERS_MAX)) {
       characters -= all.shift()?.text.length ?? 0;
     }
-    this.entries.value = all;
+    if (kind === "typed") this.render();
+    else this.timer ||= setTimeout(() => this.render(), RENDER_MS);
+  }
+
+  private render(): void {
+    clearTimeout(this.timer);
+    this.timer = 0;
+    this.entries.value = [...this.printed];
   }
 }
 

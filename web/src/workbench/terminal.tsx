@@ -7,7 +7,7 @@ import { promptRequest } from ".";
 import { Prompt } from "./prompt";
 import { Session } from "./session";
 
-/** A browser opens six connections to a server, and a running command holds one. */
+/** Each has a Web Worker for its shell. */
 const SESSIONS_MAX = 3;
 const NEAR_END_PX = 40;
 
@@ -43,7 +43,7 @@ export default function TerminalPane() {
     if (request.text !== undefined) {
       const idle = idleSession();
       current.value = idle;
-      if (request.run && !idle.running.value) void idle.run(request.text);
+      if (request.run && !idle.running.value) idle.run(request.text);
       else idle.draft.value = request.text;
     }
     follows.current = true;
@@ -82,7 +82,7 @@ export default function TerminalPane() {
             <button
               type="button"
               onClick={() => {
-                session.interrupt();
+                session.stop();
                 choose(session);
               }}
             >
@@ -115,7 +115,7 @@ export default function TerminalPane() {
         <div role="log" aria-label={t("Output", "出力")} lang="en">
           {session.entries.value.map((entry) => (
             <pre key={entry.id} class={entry.kind}>
-              {entry.kind === "typed" && <span class="sign">{entry.namespace} $ </span>}
+              {entry.kind === "typed" && <span class="sign">{entry.prompt}</span>}
               {entry.text}
             </pre>
           ))}

@@ -4,5 +4,5 @@ In the tab's Web Worker, Pyodide runs `worker`, which serves the page from the c
 `substitutes/` stand in for compiled libraries there.
 
 On the teacher's machine, `export` writes the site from the `downloads` and the files that `contents` selects, which
-`bytecode` compiles. `serving` serves it on loopback.
+`bytecode` compiles. `serving` serves it on loopback, and `transcript` types commands into it.
 """

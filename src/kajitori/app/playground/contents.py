@@ -22,12 +22,13 @@ COPIED = {"PyYAML": "yaml", "tzdata": "tzdata"}
 
 _OWN_SHIPPED = re.compile(
     r"(__init__\.py|aliases|api|apiserver|client|configuration|controllers|dashboard(?!/static)|history|kit|learn"
-    r"|network|scheduler|serving|sim|storage|upstream|why"
+    r"|kubelet|network|scheduler|serving|sim|storage|upstream|why"
     r"|app/__init__\.py|app/playground/(__init__|worker)\.py)(/|$)"
 )
 _OWN_LEFT_OUT = re.compile(
     rf"upstream/(schemas/(?!{re.escape(version_of(MINOR))}/)|\w+\.preview\.json)"
     r"|network/(dns|kernel|podnet|proxy|sync)/|storage/(etcd|sqlite|replica|copying|factory)"
+    r"|kubelet/(cri/|\w+/api/|runtime/cri_|server/(?!__init__|log))"
 )
 """The playground serves only the default Kubernetes version, from memory, and its nodes have no network."""
 _UNUSED = re.compile(

@@ -4,6 +4,7 @@
     runtime-HASH/     Pyodide and the libraries; they stay in a browser's cache when Kajitori changes
     static-HASH/      the dashboard and Kajitori
     lessons/          a teacher's lessons, and `index.txt` with their file names
+    images.yaml       a teacher's images
     licenses.txt
     .nojekyll         keeps GitHub Pages from turning lessons in Markdown into HTML
 
@@ -34,6 +35,8 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.dashboard.assets import STATIC
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
+from kajitori.learn.containers.images import FILE as IMAGES
+from kajitori.learn.containers.images import read_images
 from kajitori.learn.course.catalogue import lesson_files, read_lessons
 
 POLICY = (
@@ -54,13 +57,14 @@ _FOLDER = re.compile(r"(runtime|static)-[0-9a-f]{12}")
 _LICENCE = re.compile(r"(^|/)[^/]*(LICEN[CS]E|NOTICE)[^/]*$")
 
 
-def export(directory: Path, lessons: Sequence[Path] = ()) -> int:
-    """Returns the size of the site. Without `lessons`, those of an earlier export stay. Raises CommandError."""
+def export(directory: Path, lessons: Sequence[Path] = (), images: Path | None = None) -> int:
+    """Returns the size of the site. Without `lessons` or `images`, earlier ones stay. Raises CommandError."""
     try:
         _check_destination(directory)
-        files = site(lessons)
-        if not lessons and (directory / LESSON_INDEX).exists():
-            del files[LESSON_INDEX]
+        files = site(lessons, images)
+        for name, given in ((LESSON_INDEX, lessons), (IMAGES, images)):
+            if not given and (directory / name).exists():
+                del files[name]
         # A visitor gets the old page or the new one: it is written last, and the old one's files go after that.
         for name, content in files.items():
             (directory / name).parent.mkdir(parents=True, exist_ok=True)
@@ -90,9 +94,19 @@ def _lessons(paths: Sequence[Path]) -> Files:
     return {f"lessons/{name}": content for name, content in files.items()} | {LESSON_INDEX: index.encode()}
 
 
-def site(lessons: Sequence[Path] = ()) -> Files:
+def _images(path: Path | None) -> bytes:
+    if path is None:
+        return b"# Images for this site, in addition to the built-in ones.\nimages: []\n"
+    try:
+        read_images(path, content := path.read_bytes())
+    except BadConfiguration as error:
+        raise CommandError(str(error)) from error
+    return content
+
+
+def site(lessons: Sequence[Path] = (), images: Path | None = None) -> Files:
     """All files by their paths, with `index.html` last. Raises CommandError and OSError."""
-    taught = _lessons(lessons)
+    taught = _lessons(lessons) | {IMAGES: _images(images)}
     pyodide, re2js = of_npm_package(fetched(PYODIDE)), of_npm_package(fetched(RE2JS))
     wheels = unzipped(fetched(NUMPY)) | unzipped(fetched(APSW))
     stdlib = compiled(used(unzipped(pyodide["python_stdlib.zip"])), "Python", pyodide)

@@ -25,11 +25,18 @@ from kajitori.kit.system.console import has_desktop
 _HEADERS = {"X-Content-Type-Options": "nosniff", "X-Frame-Options": "DENY", "Cache-Control": "no-cache"}
 
 
-def serve(port: int, show_url: Callable[[str], None], *, browser: bool, lessons: Sequence[Path] = ()) -> None:
+def serve(
+    port: int,
+    show_url: Callable[[str], None],
+    *,
+    browser: bool,
+    lessons: Sequence[Path] = (),
+    images: Path | None = None,
+) -> None:
     """Returns after SIGINT or SIGTERM. Raises CommandError."""
     with listen(port) as listener:
         try:
-            files = site(lessons)
+            files = site(lessons, images)
         except OSError as error:
             raise CommandError(f"cannot build the playground: {error}") from error
         event_loop.run(_serve(files, listener, show_url, browser and has_desktop()))

@@ -1,13 +1,14 @@
 """The Python side of the Web Worker; `web/src/playground/worker.ts` is the other. They exchange JSON texts.
 
 The page sends `{"id", "op": "call" | "stream", "name", "params"}`, `{"id", "op": "abort"}` and
-`{"op": "live", "text"}`. It gets `{"ready"}`, `{"failed"}`, `{"live"}`, and for a request any `{"id", "item"}`, then
-`{"id", "result"}` or `{"id", "problem"}`.
+`{"op": "live" | "engine" | "language", "text"}`. It gets `{"ready"}`, `{"failed"}`, `{"live"}`, `{"engine"}`, and for a
+request any `{"id", "item"}`, then `{"id", "result"}` or `{"id", "problem"}`.
 """
 
 import asyncio
 import gc
 import logging
+import os
 import traceback
 from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import aclosing
@@ -29,8 +30,10 @@ from kajitori.dashboard.session import Session
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.interpreter import YOUNG_MAX
 from kajitori.kit.system.hosted_loop import HostedLoop
+from kajitori.learn.containers.images import Registry
 from kajitori.learn.playground.cluster import Playground, running
 from kajitori.learn.playground.store import SavedStorage
+from kajitori.learn.shell.engine import WorkerEngine
 
 CONTEXT = "playground"
 REQUESTS_MAX = 256
@@ -39,9 +42,10 @@ log = logging.getLogger(__name__)
 
 
 class Worker:
-    """`saved` is what `SavedStorage` takes, as JSON. `journal` is a file, which the host restores and saves."""
+    """`saved` is what `SavedStorage` takes, as JSON. `journal` is a file, which the host restores and saves, and
+    `images` that of the teacher."""
 
-    def __init__(self, saved: str, journal: str) -> None:
+    def __init__(self, saved: str, journal: str, images: str = os.devnull) -> None:
         gc.freeze()
         gc.set_threshold(YOUNG_MAX)
         self._storage, self._journal = SavedStorage(orjson.loads(saved)), Path(journal)
@@ -51,6 +55,8 @@ class Worker:
         """Every turn empties it."""
         self._outbox: list[Object] = []
         self._requests: dict[int, asyncio.Task[None]] = {}
+        self._images = Registry(Path(images).read_bytes())
+        self._engine = WorkerEngine(lambda text: self._outbox.append({"engine": text}))
         self._loop = HostedLoop()
         self._main = self._loop.create_task(self._run())
 
@@ -71,13 +77,14 @@ class Worker:
     async def _run(self) -> None:
         clock = SystemClock()
         try:
-            async with running(self._storage, self._journal, clock) as self._playground:
-                self._cluster = Cluster(ServerWire(self._playground.server, ADMIN, USER_AGENT), clock)
+            async with running(self._storage, self._journal, clock, self._engine, self._images) as self._playground:
+                self._nodes = self._playground.nodes
+                self._cluster = Cluster(ServerWire(self._playground.server, ADMIN, USER_AGENT), clock, self._nodes)
                 self._course = Course(scoring=self._playground.scoring)
                 self._backend = Backend(self._cluster, self._course)
                 self._outbox.append({"ready": True})
                 with self._backend.tab():
-                    session = Session(self._cluster, self._send_live).run(self._live_messages())
+                    session = Session(self._cluster, self._send_live, read_only=False).run(self._live_messages())
                     await asyncio.gather(session, *self._playground.components)
         except Exception as error:
             log.exception("the cluster has failed")
@@ -92,6 +99,10 @@ class Worker:
             message = await self._inbox.get()
             if message["op"] == "live":
                 yield message["text"]
+            elif message["op"] == "engine":
+                self._engine.receive(message["text"])
+            elif message["op"] == "language":
+                self._nodes.notices.language = message["text"]
             elif message["op"] != "abort":
                 self._start(message)
             elif request := self._requests.get(message["id"]):
@@ -131,8 +142,6 @@ class Worker:
         return await self._backend.call(name, params)
 
     def _stream(self, name: str, params: Params) -> AsyncGenerator[Object]:
-        if name == "shell":
-            return commands.run(self._cluster, params, read_only=False)
         if name == "kubectl":
             return commands.run_action(self._cluster, params)
         raise NotFound(f"there is no command {name!r}")

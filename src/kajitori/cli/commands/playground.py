@@ -9,6 +9,7 @@ from kajitori.cli.options.shared import lessons_option
 
 PORT = 8436
 """A browser keeps the cluster for one address, so the default port does not change."""
+_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 _EXAMPLES = (
     "kajitori playground                # open the playground in a browser",
     "kajitori playground --export site  # write it as a static site for any file server",
@@ -26,20 +27,42 @@ _EXAMPLES = (
 @click.option("--port", type=click.IntRange(0, 65535), metavar="PORT", help=f"Port on 127.0.0.1. [default: {PORT}]")
 @click.option("--no-browser", is_flag=True, help="Only print the URL.")
 @lessons_option
-def playground(*, directory: Path | None, port: int | None, no_browser: bool, lessons: tuple[Path, ...]) -> None:
+@click.option("--images", type=_FILE, metavar="FILE", help="Add the images that a YAML file describes.")
+@click.option(
+    "--transcript",
+    type=(click.Path(exists=True, file_okay=False, path_type=Path), _FILE),
+    metavar="SITE FILE",
+    help="Type the lines of a file into an exported site, and print what its terminal shows.",
+)
+def playground(
+    *,
+    directory: Path | None,
+    port: int | None,
+    no_browser: bool,
+    lessons: tuple[Path, ...],
+    images: Path | None,
+    transcript: tuple[Path, Path] | None,
+) -> None:
     """Run a cluster and its lessons in a browser tab.
 
     The API server, the controllers, the scheduler and three simulated nodes run inside the tab, so a learner needs only
     the link. Building the site needs Node.js; the first build also downloads Pyodide with npm and two wheels with pip.
     """
-    if directory is None:
+    if transcript:
+        if directory or port is not None or no_browser or lessons or images:
+            raise click.UsageError("--transcript takes no other option: export the site first")
+        from kajitori.app.playground.transcript import transcribe
+
+        for text in transcribe(*transcript):
+            click.echo(text, nl=False)
+    elif directory is None:
         from kajitori.app.playground.serving import serve
 
-        serve(PORT if port is None else port, click.echo, browser=not no_browser, lessons=lessons)
+        serve(PORT if port is None else port, click.echo, browser=not no_browser, lessons=lessons, images=images)
     elif port is not None or no_browser:
         raise click.UsageError("--export serves nothing, so it takes neither --port nor --no-browser")
     else:
         from kajitori.app.playground.export import export
 
-        size_bytes = export(directory, lessons)
+        size_bytes = export(directory, lessons, images)
         click.echo(f"Wrote the playground to {directory} ({size_bytes / 1e6:.1f} MB). Publish it with any file server.")

@@ -13,6 +13,8 @@ HISTORY_REVISIONS = 2000
 PODS_MAX, BYTES_MAX = 1000, 32 << 20
 """Beyond these, no object can be created, so that a mistyped `--replicas` does not leave a tab unusable."""
 _PODS = prefix_of(POD)
+_VOLUMES = "/playground/volumes/"
+"""Earlier releases take these for records that no kind has, and keep them."""
 _BYTES = "latin-1"
 """Turns any value into text and back."""
 
@@ -22,6 +24,10 @@ class SavedStorage(MemoryStorage):
 
     def __init__(self, saved: Object) -> None:
         rows: Mapping[Key, Sequence[Any]] = saved.get("records", {})
+        self.volumes = {key.removeprefix(_VOLUMES): row[0] for key, row in rows.items() if key.startswith(_VOLUMES)}
+        """The content of the volumes, in ASCII. It is saved beside the records, and has no history."""
+        self._saved_volumes = dict(self.volumes)
+        rows = {key: row for key, row in rows.items() if not key.startswith(_VOLUMES)}
         records = (Record(key, value.encode(_BYTES), *revisions) for key, (value, *revisions) in rows.items())
         super().__init__(HISTORY_REVISIONS, records, saved.get("revision", FIRST))
         self._changed: set[Key] = set()
@@ -44,9 +50,12 @@ class SavedStorage(MemoryStorage):
 
     def take_changes(self) -> Object | None:
         """The present `revision`, and the `records` that were written since the last call; None for a deleted one."""
-        if not self._changed:
+        if not self._changed and self.volumes == self._saved_volumes:
             return None
         revision, keys, self._changed = self.known_revision(), self._changed, set()
         records = {key: self._version(key, revision) for key in keys}
         rows = {key: each and [each.value.decode(_BYTES), each.created, each.modified] for key, each in records.items()}
+        for name, _ in self.volumes.items() ^ self._saved_volumes.items():
+            rows[_VOLUMES + name] = [self.volumes[name], FIRST, FIRST] if name in self.volumes else None
+        self._saved_volumes = dict(self.volumes)
         return {"revision": revision, "records": rows}

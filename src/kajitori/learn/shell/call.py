@@ -1,19 +1,28 @@
-"""The input, output and errors of a program of the terminal."""
+"""What a program gets when it runs: its arguments, its streams and its machine."""
 
 import asyncio
-from collections import deque
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, MutableMapping, Sequence
+import itertools
+import posixpath
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Protocol
 
+from kajitori.api.meta import Object
 from kajitori.client.interface import Client
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import Clock
+from kajitori.learn.shell.engine import Engine
+from kajitori.learn.shell.filesystem import DIRECTORY, FILE, FileSystem
+from kajitori.learn.shell.pace import Pace
+from kajitori.learn.shell.streams import TEXT_MAX as TEXT_MAX
+from kajitori.learn.shell.streams import BrokenPipe as BrokenPipe
+from kajitori.learn.shell.streams import Failure as Failure
+from kajitori.learn.shell.streams import Input, Write
+from kajitori.learn.shell.streams import Output as Output
+from kajitori.learn.traffic.responses import Network
 
-TEXT_MAX = 16 << 20
-"""Characters that may wait in a pipe, or make up an input or a file. A command that exceeds this fails."""
-T = TypeVar("T", bound="str | Output")
+KILL, TERM = 9, 15
 
 
 class Connection(Protocol):
@@ -31,63 +40,42 @@ class Connection(Protocol):
     async def close(self) -> None: ...
 
 
-class Failure(Exception):
-    """Ends a program. The text goes to standard error as it is."""
+class Inside(Protocol):
+    """A container of the playground."""
 
-    def __init__(self, text: str, code: int = 1) -> None:
-        super().__init__(text)
-        self.text, self.code = text, code
+    @property
+    def files(self) -> FileSystem: ...
 
+    @property
+    def directory(self) -> str: ...
 
-class BrokenPipe(Exception):
-    """The reader of a program's output has ended."""
+    @property
+    def is_running(self) -> bool: ...
 
+    async def execute(self, command: Sequence[str], stdin: Input, out: Write, err: Write) -> int:
+        """Raises StatusError."""
 
-class Output(NamedTuple):
-    """A piece of text, with its newlines."""
-
-    text: str
-    is_error: bool = False
-
-
-class Pipe(Generic[T]):
-    """Output on its way to one reader. Writing never waits."""
-
-    def __init__(self) -> None:
-        self._pieces: deque[T] = deque()
-        self._size = 0
-        self._changed = asyncio.Event()
-        self._is_closed = False
-
-    def write(self, piece: T) -> None:
-        if self._is_closed:
-            raise BrokenPipe
-        is_over = self._size > TEXT_MAX
-        if is_over and not (isinstance(piece, Output) and piece.is_error and self._size < 2 * TEXT_MAX):
-            raise Failure(f"the output is not being read, and exceeds {TEXT_MAX >> 20} MiB")
-        self._size += _size_of(piece)
-        self._pieces.append(piece)
-        self._changed.set()
-
-    def close(self) -> None:
-        self._is_closed = True
-        self._changed.set()
-
-    def __aiter__(self) -> "Pipe[T]":
-        return self
-
-    async def __anext__(self) -> T:
-        while not self._pieces:
-            if self._is_closed:
-                raise StopAsyncIteration
-            self._changed.clear()
-            await self._changed.wait()
-        self._size -= _size_of(self._pieces[0])
-        return self._pieces.popleft()
+    async def attach(self, stdin: Input | None, out: Write, err: Write, *, replays: bool) -> int:
+        """Returns the container's exit code. `replays` begins with its earlier output."""
 
 
-def _size_of(piece: str | Output) -> int:
-    return len(piece if isinstance(piece, str) else piece.text)
+class Containers(Protocol):
+    """The playground's containers, which a terminal reaches without a socket."""
+
+    on_note: Write
+    """Gets the reports about what is not simulated."""
+
+    def find(self, pod: Object, name: str) -> Inside:
+        """The latest run of a container. Raises StatusError."""
+
+    def terminal_network(self, namespace: Callable[[], str]) -> Network: ...
+
+    def pod_network(self, pod: Object) -> Network | None:
+        """None if the pod is scripted."""
+
+
+async def _no_page(name: str, params: Object) -> Any:
+    raise Failure("error: this command needs the page of the playground or the dashboard")
 
 
 @dataclass(slots=True)
@@ -98,10 +86,67 @@ class Context:
     client: Client
     clock: Clock
     files: MutableMapping[str, str]
+    """Those of the editor, by their paths below the home directory."""
     namespace: str
     programs: Mapping[str, "Program"]
     cache: dict[str, Any]
     """Documents of discovery, which programs keep between commands."""
+    containers: Containers | None = None
+    kubeconfig: Object = field(default_factory=dict)
+    """What `kubectl config` has stored."""
+    language: str = "en"
+    ask: Callable[[str, Object], Awaitable[Any]] = _no_page
+    """Sends a request of `web/src/workbench/requests.ts` to the page. Raises Failure."""
+
+    def text(self, english: str, japanese: str) -> str:
+        return japanese if self.language == "ja" else english
+
+
+@dataclass(slots=True)
+class Process:
+    pid: int
+    command: Sequence[str]
+    task: asyncio.Task[int] = field(init=False)
+    handlers: dict[int, Callable[[], object]] = field(default_factory=dict)
+    ended_by: int = 0
+
+    def signal(self, number: int) -> None:
+        """As in Linux, the first process of a container gets only the signals that it handles."""
+        if number != KILL and number in self.handlers:
+            self.handlers[number]()
+        elif number == KILL or self.pid != 1:
+            self.ended_by = number
+            self.task.cancel()
+
+
+@dataclass(slots=True, kw_only=True)
+class Machine:
+    """A terminal or a container."""
+
+    hostname: str
+    files: FileSystem
+    programs: Mapping[str, "Program"]
+    network: Network
+    engine: Engine
+    clock: Clock
+    pace: Pace
+    report_missing: Callable[[str], str]
+    """Gets the name of a program that is not there. May return a message to replace the shell's."""
+    report_gap: Callable[[str], None] = lambda what: None
+    """Gets anything else that is not simulated."""
+    is_busybox: bool = False
+    """Whether programs have the messages of BusyBox instead of GNU's."""
+    logs: Mapping[str, Write] = field(default_factory=dict)
+    """The output of a container's first process, by its paths in /proc."""
+    terminal: Context | None = None
+    processes: dict[int, Process] = field(default_factory=dict)
+    pids: Iterator[int] = field(default_factory=lambda: itertools.count(7))
+
+    async def halt(self) -> None:
+        while self.processes:
+            for process in self.processes.values():
+                process.signal(KILL)
+            await asyncio.wait([process.task for process in self.processes.values()])
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,27 +154,48 @@ class Call:
     """One run of a program. `arguments` lack its name. `out` and `err` add no newline."""
 
     arguments: Sequence[str]
-    context: Context
-    stdin: Pipe[str]
-    out: Callable[[str], None]
-    err: Callable[[str], None]
+    machine: Machine
+    stdin: Input
+    out: Write
+    err: Write
+    env: Mapping[str, str]
+    cwd: str
+    pid: int = 0
+
+    @property
+    def context(self) -> Context:
+        """Only for the programs of a terminal."""
+        assert self.machine.terminal is not None
+        return self.machine.terminal
+
+    @property
+    def process(self) -> Process:
+        return self.machine.processes[self.pid]
+
+    @property
+    def name(self) -> str:
+        return posixpath.basename(self.process.command[0])
+
+    def path(self, name: str) -> str:
+        return posixpath.join(self.cwd, name)
 
     async def read(self, name: str = "-") -> str:
-        """A whole file, or standard input for `-`. Raises FileNotFoundError."""
-        if name != "-":
-            if (found := self.context.files.get(name.removeprefix("./"))) is None:
-                raise FileNotFoundError(name)
-            return found
-        pieces, size = [], 0
-        async for piece in self.stdin:
-            pieces.append(piece)
-            if (size := size + len(piece)) > TEXT_MAX:
-                raise Failure(f"the input exceeds {TEXT_MAX >> 20} MiB")
-        return "".join(pieces)
+        """A whole file, or standard input for `-`. Raises FileNotFoundError, also for a directory."""
+        if name in ("-", "/dev/stdin"):
+            return await self.stdin.read_until()
+        if self.machine.files.kind(self.path(name)) != FILE:
+            raise FileNotFoundError(name)
+        return self.machine.files.read(self.path(name))
+
+    def walk(self, folder: str) -> list[str]:
+        """The files at any depth, by their paths below the folder; none if it is not a folder."""
+        files, path = self.machine.files, self.path(folder)
+        return [name for name, each in files.walk(path) if each.kind == FILE] if files.kind(path) == DIRECTORY else []
 
 
 class Program(NamedTuple):
-    """`run` returns the exit code. It may raise Failure, StatusError and Disconnected. `help` lists the summary."""
+    """`run` returns the exit code. It may raise Failure, OSError, StatusError and Disconnected.
+    `help` lists the summary."""
 
     run: Callable[[Call], Awaitable[int]]
-    summary: str
+    summary: str = ""

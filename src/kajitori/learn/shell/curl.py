@@ -1,34 +1,33 @@
-"""`curl` for simulated pods. It finds the pod that a request would reach, and sends nothing."""
+"""`curl` on the simulated network."""
 
-import random
-from http import HTTPStatus
+import re
+from base64 import b64encode
+from dataclasses import replace
 
 from kajitori.learn.shell.call import Call, Failure
-from kajitori.learn.shell.flags import Flags
-from kajitori.learn.shell.utilities import options
-from kajitori.learn.traffic.responses import Fault, Response
-from kajitori.learn.traffic.routing import destination
+from kajitori.learn.shell.filesystem import encode
+from kajitori.learn.shell.flags import Flags, spellings
+from kajitori.learn.shell.requests import REDIRECTS_MAX, head_lines, new_request, print_notes, redirection, send
+from kajitori.learn.shell.utilities import options, parse_seconds
+from kajitori.learn.traffic.responses import Fault, Request, Response
 from kajitori.why.explanation import WhyError
-from kajitori.why.http_request import HttpRequest
 
 REPEAT_MAX = 1000
-_OPTIONS = "s,silent S,show-error i,include I,head f,fail k,insecure H,header= repeat# h,help"
+_OPTIONS = (
+    "s,silent S,show-error i,include I,head f,fail k,insecure cacert= H,header= A,user-agent= u,user= X,request= "
+    "d,data= data-binary= L,location v,verbose o,output= O,remote-name w,write-out= m,max-time= connect-timeout= "
+    "resolve= no-progress-meter 4,ipv4 repeat# h,help"
+)
 _USAGE = f"""\
 Usage: curl [OPTIONS] URL...
-Shows which simulated pod responds to a request for a Service, a node port, a pod's address or an Ingress.
-The route is that of the cluster's objects. The response is simulated, and nothing is sent.
- -f, --fail               Fail on HTTP errors, without output
- -H, --header 'Host: X'   Set the Host header
- -i, --include            Print the status line too
- -I, --head               Print only the status line
- -k, --insecure           Has no effect: certificates are never checked
- -s, --silent             Print no errors, unless with -S, --show-error
-     --repeat N           Send N requests, at most {REPEAT_MAX} (the real curl lacks this option)
+Sends a simulated request to a Service, a node port, a pod, an Ingress or a forwarded port.
+Certificates are not checked. --repeat, which the real curl lacks, sends up to {REPEAT_MAX} requests.
 """
 _FAULTS = {
     Fault.UNKNOWN_HOST: (6, "Could not resolve host: {0.host}"),
     Fault.NO_CONNECTION: (7, "Failed to connect to {0.host} port {0.port} after 0 ms: Couldn't connect to server"),
-    Fault.TIMEOUT: (28, "Failed to connect to {0.host} port {0.port} after 0 ms: Timeout was reached"),
+    Fault.TIMEOUT: (28, "Failed to connect to {0.host} port {0.port} after {1:.0f} ms: Timeout was reached"),
+    Fault.EMPTY: (52, "Empty reply from server"),
     Fault.NOT_SIMULATED: (2, "this request is not available here"),
 }
 
@@ -36,54 +35,85 @@ _FAULTS = {
 async def run(call: Call) -> int:
     flags = options("curl", _OPTIONS, call.arguments)
     if flags.is_on("help"):
-        call.out(_USAGE)
+        call.out(_USAGE + "".join(f"  {each.replace('=', ' ')}\n" for each in spellings(_OPTIONS)))
         return 0
     if not flags.words:
         raise Failure("curl: no URL specified; see `curl --help`", 2)
-    if not 1 <= (count := flags.number("repeat", 1)) <= REPEAT_MAX:
+    if not 1 <= flags.number("repeat", 1) <= REPEAT_MAX:
         raise Failure(f"curl: --repeat must be from 1 to {REPEAT_MAX}", 2)
-    code, host = 0, _host(flags)
+    code = 0
     for word in flags.words:
-        url = word if "://" in word else f"http://{word}"
         try:
-            request = HttpRequest.of(url)
-            found = await destination(call.context.client, url, call.context.namespace, host)
+            code = await _transfer(call, flags, await _request(call, flags, word))
         except WhyError as error:
             raise Failure(f"curl: (3) {word}: {error}", 3) from None
-        responses = found.send(count, random.Random())
-        for response in responses:
-            code = _print(call, flags, request, response)
-        if _shows_errors(flags):
-            for note in dict.fromkeys([*found.notes, *(each.reason for each in responses if each.reason)]):
-                call.err(f"note: {note}\n")
     return code
 
 
-def _host(flags: Flags) -> str:
-    host = ""
-    for header in flags.every("header"):
-        name, _, host = header.partition(":")
-        if name.lower() != "host":
-            raise Failure(f"curl: the header {name} is not available here; only Host is", 2)
-    return host.strip()
+async def _request(call: Call, flags: Flags, address: str) -> Request:
+    given = [*flags.every("data"), *flags.every("data-binary")]
+    parts = [await call.read(each[1:]) if each.startswith("@") else each for each in given]
+    headers = [f"Authorization: Basic {b64encode(encode(each)).decode()}" for each in flags.every("user")]
+    agent = flags.text("user-agent", "curl/8.14.1")
+    request = new_request(address, agent, headers + flags.every("header"), "&".join(parts) if parts else None)
+    url, known = request.url, f"{request.url.host}:{request.url.port}:"
+    host = next((each.removeprefix(known) for each in flags.every("resolve") if each.startswith(known)), url.host)
+    method = flags.text("request", "HEAD" if flags.is_on("head") else request.method)
+    return replace(request, url=replace(url, host=host), method=method)
+
+
+def _timeout_s(call: Call, flags: Flags) -> float:
+    return min(
+        (parse_seconds(call, flags.text(each)) for each in ("max-time", "connect-timeout") if each in flags), default=0
+    )
+
+
+async def _transfer(call: Call, flags: Flags, request: Request) -> int:
+    notes: list[str] = []
+    for _ in range(REDIRECTS_MAX):
+        responses = await send(call, request, _timeout_s(call, flags), flags.number("repeat", 1), notes)
+        if not (flags.is_on("location") and (following := redirection(request, responses[0]))):
+            break
+        _print_body(call, flags, request, responses[0], "")
+        request = following
+    else:
+        raise Failure(f"curl: (47) Maximum ({REDIRECTS_MAX}) redirects followed", 47)
+    codes = [_print(call, flags, request, response) for response in responses]
+    print_notes(call, notes if _shows_errors(flags) else ())
+    return codes[-1]
 
 
 def _shows_errors(flags: Flags) -> bool:
     return flags.is_on("show-error") or not flags.is_on("silent")
 
 
-def _print(call: Call, flags: Flags, request: HttpRequest, response: Response) -> int:
+def _print(call: Call, flags: Flags, request: Request, response: Response) -> int:
     """Returns curl's exit code."""
-    if response.fault:
-        code, message = _FAULTS[response.fault]
-    elif response.status >= HTTPStatus.BAD_REQUEST and flags.is_on("fail"):
+    code, message = _FAULTS[response.fault] if response.fault else (0, "")
+    if response.fault is Fault.EMPTY and request.url.scheme == "https":
+        code, message = 35, "TLS connect error: wrong version number"
+    elif response.status >= 400 and flags.is_on("fail"):
         code, message = 22, f"The requested URL returned error: {response.status}"
-    else:
-        if flags.is_on("include") or flags.is_on("head"):
-            call.out(f"HTTP/1.1 {response.status} {HTTPStatus(response.status).phrase}\n\n")
-        if not flags.is_on("head"):
-            call.out(response.body)
-        return 0
-    if _shows_errors(flags):
-        call.err(f"curl: ({code}) {message.format(request)}\n")
+    if not code:
+        _print_body(call, flags, request, response, "" if flags.is_on("head") else response.body)
+    elif _shows_errors(flags):
+        call.err(f"curl: ({code}) {message.format(request.url, _timeout_s(call, flags) * 1000)}\n")
+    written = re.sub(r"%\{(http|response)_code\}", f"{response.status:03}", flags.text("write-out"))
+    if unknown := re.search(r"%\{\w+\}", written):
+        raise Failure(f"curl: {unknown[0]} is not available here; only %{{http_code}} is", 2)
+    call.out(written.replace("\\n", "\n").replace("\\t", "\t"))
     return code
+
+
+def _print_body(call: Call, flags: Flags, request: Request, response: Response, body: str) -> None:
+    head = [*head_lines(response), ""]
+    if flags.is_on("verbose"):
+        sent = (f"{name.title()}: {text}" for name, text in request.headers.items())
+        call.err("".join(f"> {line}\n" for line in (f"{request.method} {request.target} HTTP/1.1", *sent, "")))
+        call.err("".join(f"< {line}\n" for line in head))
+    text = "".join(f"{line}\n" for line in head if flags.is_on("include") or flags.is_on("head")) + body
+    name = request.url.path.rpartition("/")[2] if flags.is_on("remote-name") else flags.text("output", "-")
+    if name in ("-", "/dev/stdout"):
+        call.out(text)
+    else:
+        call.machine.files.write(call.path(name), text)

@@ -3,9 +3,10 @@
 from importlib import import_module
 
 from kajitori.learn.shell.call import Call, Program
+from kajitori.learn.shell.tools import FILTERS, OTHERS
 
 
-def lazy(module: str, function: str, summary: str) -> Program:
+def lazy(module: str, function: str, summary: str = "") -> Program:
     """A program that is `async def FUNCTION(call: Call) -> int` in `kajitori.learn.shell.MODULE`."""
 
     async def run(call: Call) -> int:
@@ -15,22 +16,23 @@ def lazy(module: str, function: str, summary: str) -> Program:
     return Program(run, summary)
 
 
+COMMON: dict[str, Program] = {
+    **dict.fromkeys((*FILTERS, *OTHERS), lazy("tools", "run")),
+    **dict.fromkeys(("sh", "bash"), lazy("sh", "run")),
+    **dict.fromkeys(("kill", "killall", "pkill"), lazy("utilities", "kill")),
+    **dict.fromkeys(("test", "["), lazy("utilities", "test")),
+    **{name: lazy("file_programs", name) for name in ("cat", "chown", "ls", "tail", "tee")},
+    **{name: lazy("utilities", name) for name in ("env", "envsubst", "nohup", "printenv", "sleep", "timeout")},
+    **{name: lazy("utilities", name) for name in ("watch", "which", "xargs", "yes")},
+    "curl": lazy("curl", "run", "Send a request to a Service, a pod, an Ingress or a forwarded port"),
+    "wget": lazy("wget", "run"),
+}
+"""Those of both the terminal and containers."""
 PROGRAMS: dict[str, Program] = {
     "kubectl": lazy("kubectl.main", "run", "Control the cluster; `kubectl help` lists the commands"),
     "k": lazy("kubectl.main", "run", "Short for kubectl"),
     "kajitori": lazy("own_commands", "run", "`kajitori why` explains what is broken, `kajitori history` what changed"),
-    "help": lazy("utilities", "help_", "List the programs"),
-    "curl": lazy("curl", "run", "Show which simulated pod responds to a request"),
-    "ls": lazy("utilities", "ls", "List the files"),
-    "cat": lazy("utilities", "cat", "Print files"),
-    "rm": lazy("utilities", "rm", "Remove files"),
-    "echo": lazy("utilities", "echo", "Print the arguments"),
-    "grep": lazy("utilities", "grep", "Print the lines that match a pattern"),
-    "head": lazy("utilities", "head", "Print the first lines"),
-    "tail": lazy("utilities", "tail", "Print the last lines"),
-    "sort": lazy("utilities", "sort", "Sort lines"),
-    "uniq": lazy("utilities", "uniq", "Merge equal adjacent lines; -c counts them"),
-    "wc": lazy("utilities", "wc", "Count lines (-l), words (-w) or bytes (-c)"),
-    "base64": lazy("utilities", "base64", "Encode, or decode with -d"),
-    "sleep": lazy("utilities", "sleep", "Wait for a number of seconds"),
+    "minikube": lazy("minikube", "run", "`minikube ip` and `minikube service`, for tutorials that use them"),
+    "help": lazy("help", "run", "List the programs"),
+    **COMMON,
 }

@@ -1,19 +1,18 @@
-"""The small programs that learners expect beside kubectl, with the output of GNU's."""
+"""Programs that start, end or wait for processes."""
 
-import binascii
+import asyncio
 import re
-from base64 import b64decode, encodebytes
-from collections import deque
-from collections.abc import AsyncIterator, Sequence
-from itertools import groupby
-from typing import Any
+import shlex
+from collections.abc import Sequence
+from dataclasses import replace
 
-from kajitori.api.values import regexes
-from kajitori.kit.tables import aligned
-from kajitori.learn.shell.call import Call, Failure
+from kajitori.learn.shell.call import TERM, Call, Failure
 from kajitori.learn.shell.flags import FlagError, Flags, parse_flags
+from kajitori.learn.shell.processes import become, execute, find_program, signal_number, spawn, wait_for
+from kajitori.learn.shell.scripts import Interpreter
+from kajitori.learn.shell.streams import Input
 
-_SYNTAX = "Quotes, |, &&, ||, ;, >, >>, < and <<EOF work as in bash. Files exist only in this terminal."
+_UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 def options(name: str, declared: str, arguments: Sequence[str], words_max: int | None = None) -> Flags:
@@ -32,174 +31,169 @@ def options(name: str, declared: str, arguments: Sequence[str], words_max: int |
     return flags
 
 
-async def _text(call: Call, program: str, names: Sequence[str]) -> str:
-    try:
-        return "".join([await call.read(name) for name in names or ["-"]])
-    except FileNotFoundError as error:
-        raise Failure(f"{program}: {error}: No such file or directory") from None
+def leading_options(call: Call, declared: str) -> Flags:
+    """For a program whose words are another command."""
+    words, valued = list(call.arguments), [f"-{each[0]}" for each in declared.split() if each[-1] in "=#"]
+    end = 0
+    while end < len(words) and words[end].startswith("-") and words[end] != "--":
+        end += 2 if words[end] in valued else 1
+    words[end:end] = [] if words[end : end + 1] == ["--"] else ["--"]
+    return options(call.name, declared, words)
 
 
-def _split(text: str) -> list[str]:
-    return re.findall(r"[^\n]*\n|[^\n]+", text)
-
-
-async def _lines(call: Call, program: str, names: Sequence[str]) -> AsyncIterator[str]:
-    """With their newlines. Those of a pipe come as they are written."""
-    rest = await _text(call, program, names) if names else ""
-    if not names:
-        async for piece in call.stdin:
-            whole, newline, rest = (rest + piece).rpartition("\n")
-            for line in _split(whole + newline):
-                yield line
-    for line in _split(rest):
-        yield line
-
-
-async def help_(call: Call) -> int:
-    options("help", "", call.arguments, 0)
-    rows = aligned((name, program.summary) for name, program in call.context.programs.items())
-    call.out("\n".join((*rows, "", _SYNTAX, "")))
-    return 0
-
-
-async def ls(call: Call) -> int:
-    flags, files = options("ls", "l a 1", call.arguments), call.context.files
-    for name in sorted(files if flags.words in ([], ["."]) else flags.words):
-        if name not in files:
-            raise Failure(f"ls: cannot access '{name}': No such file or directory", 2)
-        call.out(f"{len(files[name].encode()):>8} {name}\n" if "l" in flags else f"{name}\n")
-    return 0
-
-
-async def cat(call: Call) -> int:
-    async for line in _lines(call, "cat", options("cat", "", call.arguments).words):
-        call.out(line)
-    return 0
-
-
-async def rm(call: Call) -> int:
-    flags = options("rm", "f,force", call.arguments)
-    if not flags.words:
-        raise Failure("rm: missing operand")
-    for name in flags.words:
-        if call.context.files.pop(name.removeprefix("./"), None) is None and "force" not in flags:
-            raise Failure(f"rm: cannot remove '{name}': No such file or directory")
-    return 0
-
-
-async def echo(call: Call) -> int:
-    words = list(call.arguments)
-    is_option = bool(words and re.fullmatch("-[neE]+", words[0]))
-    if is_option:
-        options("echo", "n", [words.pop(0)])
-    call.out(" ".join(words) + ("" if is_option else "\n"))
-    return 0
-
-
-async def grep(call: Call) -> int:
-    declared = "i,ignore-case v,invert-match c,count n,line-number o,only-matching w,word-regexp E F e,regexp= A# B# C#"
-    flags = options("grep", declared, call.arguments)
-    patterns, names = (flags.every("regexp"), flags.words) if "regexp" in flags else (flags.words[:1], flags.words[1:])
-    if not patterns or len(names) > 1:
-        raise Failure("Usage: grep [OPTION]... PATTERN [FILE]", 2)
-    pattern, count, number, printed, after = _pattern(patterns, flags), 0, 0, 0, 0
-    before: deque[tuple[int, str, str]] = deque(maxlen=max(0, flags.number("B", flags.number("C"))) + 1)
-    async for line in _lines(call, "grep", names):
-        number, text = number + 1, line.removesuffix("\n")
-        is_match = (pattern.search(text) is None) == ("invert-match" in flags)
-        count += is_match
-        before.append((number, ":" if is_match else "-", text))
-        after = flags.number("A", flags.number("C")) + 1 if is_match else after - 1
-        while after > 0 and before and "count" not in flags:
-            at, mark, shown = before.popleft()
-            if printed and at > printed + 1 and any(each in flags for each in "ABC"):
-                call.out("--\n")
-            printed, prefix = at, f"{at}{mark}" if "line-number" in flags else ""
-            parts = [each[0] for each in pattern.finditer(shown) if each[0]] if "only-matching" in flags else [shown]
-            call.out("".join(f"{prefix}{part}\n" for part in parts))
-    if "count" in flags:
-        call.out(f"{count}\n")
-    return 0 if count else 1
-
-
-def _pattern(patterns: Sequence[str], flags: Flags) -> Any:
-    def extended(found: re.Match[str]) -> str:
-        return found[0] if found[0][0] == "[" or found[0][-1] not in "|+?(){}" else found[0][1:] or f"\\{found[0]}"
-
-    if "F" in flags:
-        patterns = [re.escape(each) for each in patterns]
-    elif "E" not in flags:  # in a basic expression, the backslash has the opposite meaning
-        patterns = [re.sub(r"\[[^\]]*\]|\\.|[|+?(){}]", extended, each) for each in patterns]
-    whole = "|".join(patterns)
-    whole = rf"\b(?:{whole})\b" if "word-regexp" in flags else whole
-    try:
-        return regexes.compiled(f"(?i){whole}" if "ignore-case" in flags else whole)
-    except ValueError as error:
-        raise Failure(f"grep: {error}", 2) from None
-
-
-def _count(program: str, call: Call) -> Flags:
-    flags = options(program, "n,lines=", [re.sub(r"^-(\d+)$", r"-n\1", each) for each in call.arguments], 1)
-    if not re.fullmatch(r"\+?[0-9]{1,9}", flags.text("lines", "10")):
-        raise Failure(f"{program}: invalid number of lines: '{flags.text('lines')}'")
-    return flags
-
-
-async def head(call: Call) -> int:
-    flags = _count("head", call)
-    if left := flags.number("lines", 10):
-        async for line in _lines(call, "head", flags.words):
-            call.out(line)
-            if not (left := left - 1):
-                break
-    return 0
-
-
-async def tail(call: Call) -> int:
-    flags = _count("tail", call)
-    lines, count = _split(await _text(call, "tail", flags.words)), flags.number("lines", 10)
-    first = count - 1 if flags.text("lines").startswith("+") else len(lines) - count
-    call.out("".join(lines[max(0, first) :]))
-    return 0
-
-
-async def sort(call: Call) -> int:
-    flags = options("sort", "r,reverse u,unique", call.arguments)
-    lines = [line.removesuffix("\n") for line in _split(await _text(call, "sort", flags.words))]
-    ordered = sorted(set(lines) if "unique" in flags else lines, reverse="reverse" in flags)
-    call.out("".join(f"{line}\n" for line in ordered))
-    return 0
-
-
-async def uniq(call: Call) -> int:
-    flags = options("uniq", "c,count", call.arguments, 1)
-    for line, equal in groupby(line.removesuffix("\n") for line in _split(await _text(call, "uniq", flags.words))):
-        call.out(f"{len(list(equal)):>7} {line}\n" if "count" in flags else f"{line}\n")
-    return 0
-
-
-async def wc(call: Call) -> int:
-    flags = options("wc", "l,lines w,words c,bytes", call.arguments, 1)
-    text = await _text(call, "wc", flags.words)
-    counts = {"lines": text.count("\n"), "words": len(text.split()), "bytes": len(text.encode())}
-    chosen = [count for name, count in counts.items() if name in flags or not flags.given]
-    call.out(" ".join((*(f"{each:>{7 if len(chosen) > 1 else 1}}" for each in chosen), *flags.words)) + "\n")
-    return 0
-
-
-async def base64(call: Call) -> int:
-    flags = options("base64", "d,decode", call.arguments, 1)
-    text = await _text(call, "base64", flags.words)
-    try:
-        data = b64decode(text.replace("\n", ""), validate=True) if "decode" in flags else encodebytes(text.encode())
-    except (binascii.Error, ValueError):
-        raise Failure("base64: invalid input") from None
-    call.out(data.decode(errors="replace"))
-    return 0
+def parse_seconds(call: Call, word: str) -> float:
+    if not (found := re.fullmatch(r"([0-9]+\.?[0-9]*|\.[0-9]+|inf|infinity)([smhd]?)", word)):
+        raise Failure(f"{call.name}: invalid {'number' if call.machine.is_busybox else 'time interval'} '{word}'")
+    return float(found[1]) * _UNITS_S[found[2]]
 
 
 async def sleep(call: Call) -> int:
-    if not (found := re.fullmatch(r"([0-9]{1,6}(?:\.[0-9]+)?)(s|m|)", " ".join(call.arguments))):
-        raise Failure("sleep: give a number of seconds")
-    await call.context.clock.sleep(float(found[1]) * (60 if found[2] == "m" else 1))
+    if not call.arguments:
+        raise Failure("sleep: missing operand")
+    await call.machine.pace.sleep(sum(parse_seconds(call, word) for word in call.arguments))
     return 0
+
+
+async def yes(call: Call) -> int:
+    line = (" ".join(call.arguments) or "y") + "\n"
+    while True:
+        call.out(line * (1 + 1000 // len(line)))
+        await call.machine.pace.burn(0.1)
+
+
+async def env(call: Call) -> int:
+    flags = leading_options(call, "i u=")
+    variables = {name: text for name, text in call.env.items() if "i" not in flags and name not in flags.every("u")}
+    while flags.words and "=" in flags.words[0]:
+        name, _, text = flags.words.pop(0).partition("=")
+        variables[name] = text
+    if flags.words:
+        return await become(replace(call, env=variables), flags.words)
+    call.out("".join(f"{name}={text}\n" for name, text in variables.items()))
+    return 0
+
+
+async def printenv(call: Call) -> int:
+    if not call.arguments:
+        return await env(call)
+    call.out("".join(f"{call.env[name]}\n" for name in call.arguments if name in call.env))
+    return int(not call.env.keys() >= set(call.arguments))
+
+
+async def envsubst(call: Call) -> int:
+    variable = re.compile(r"\$(?:([A-Za-z_]\w*)|\{([A-Za-z_]\w*)\})", re.ASCII)
+    chosen = {
+        "".join(each) for word in options("envsubst", "", call.arguments, 1).words for each in variable.findall(word)
+    }
+
+    def substitute(found: re.Match[str]) -> str:
+        name = found[1] or found[2]
+        return call.env.get(name, "") if name in chosen or not call.arguments else found[0]
+
+    call.out(variable.sub(substitute, await call.read()))
+    return 0
+
+
+async def test(call: Call) -> int:
+    """The builtin, for a probe without a shell."""
+    shell = Interpreter(call.name, {"cwd": call.cwd, "exported": {}}, call.pid)
+    return await shell.run(call, source=f"{'[' if call.name == '[' else 'test'} {shlex.join(call.arguments)}")
+
+
+async def which(call: Call) -> int:
+    paths = [find_program(call, name) for name in options("which", "", call.arguments).words]
+    call.out("".join(f"{path}\n" for path in paths if path))
+    return int(not all(paths))
+
+
+async def nohup(call: Call) -> int:
+    if not call.arguments:
+        raise Failure(f"{call.name}: missing operand")
+    return await become(call, call.arguments)
+
+
+async def timeout(call: Call) -> int:
+    flags = leading_options(call, "s,signal=")
+    if len(flags.words) < 2:
+        raise Failure("Usage: timeout [-s SIGNAL] DURATION COMMAND...", 125)
+    number, limit_s = signal_number(flags.text("signal", "TERM")), parse_seconds(call, flags.words[0])
+
+    async def expire() -> None:
+        await call.machine.pace.sleep(limit_s or float("inf"))
+        child.signal(number)
+
+    child, timer = spawn(call, flags.words[1:]), asyncio.create_task(expire())
+    try:
+        code = await wait_for(child)
+        return 124 if timer.done() and not call.machine.is_busybox else code
+    finally:
+        timer.cancel()
+
+
+async def watch(call: Call) -> int:
+    """The terminal cannot redraw its screen, so the output is printed whenever it changes."""
+    flags, shown = leading_options(call, "n,interval= d,differences t,no-title"), None
+    interval_s, line = max(0.1, parse_seconds(call, flags.text("interval", "2"))), " ".join(flags.words)
+    if not line:
+        raise Failure("Usage: watch [-n SECONDS] COMMAND...")
+    while True:
+        output = Input()
+        await execute(replace(call, stdin=Input.of(), out=output.write, err=output.write), ["sh", "-c", line])
+        output.close()
+        if (text := await output.read_until()) != shown:
+            call.out(f"Every {interval_s:.1f}s: {line}\n\n" * ("no-title" not in flags) + f"{text}\n")
+        shown = text
+        await call.machine.pace.sleep(interval_s)
+
+
+async def xargs(call: Call) -> int:
+    flags = leading_options(call, "I= L# n,max-args# P# d,delimiter= 0,null r,no-run-if-empty t,verbose")
+    words, code = flags.words or ["echo"], 0
+    try:
+        batches = _batches(flags, await call.read())
+    except ValueError:
+        raise Failure("xargs: unmatched quote") from None
+    for batch in batches or ([] if "I" in flags or "no-run-if-empty" in flags else [[]]):
+        command = [each.replace(flags.text("I"), " ".join(batch)) for each in words] if "I" in flags else words + batch
+        if "verbose" in flags:
+            call.err(" ".join(command) + "\n")
+        if (result := await execute(replace(call, stdin=Input.of()), command)) in (126, 127):
+            return result
+        code = 123 if result else code
+    return code
+
+
+def _batches(flags: Flags, text: str) -> list[list[str]]:
+    if delimiter := "\0" if "null" in flags else flags.text("delimiter").replace("\\n", "\n"):
+        items = [[each] for each in text.removesuffix(delimiter).split(delimiter) if text]
+    elif "I" in flags or "L" in flags:
+        items = [shlex.split(line) for line in text.splitlines() if line.strip()]
+    else:
+        items = [[each] for each in shlex.split(text)]
+    size = 1 if "I" in flags else max(1, flags.number("L", flags.number("max-args", len(items))))
+    return [[word for item in items[start : start + size] for word in item] for start in range(0, len(items), size)]
+
+
+async def kill(call: Call) -> int:
+    """Also `killall` and `pkill`."""
+    words, number = [each for each in call.arguments if each != "-f"], TERM
+    if words[1:] and words[0].startswith("-"):
+        flag = words.pop(0)
+        number = signal_number(words.pop(0) if flag == "-s" else flag[1:])
+    if not words:
+        raise Failure(f"Usage: {call.name} [-SIGNAL] PROCESS...", 2)
+    for word in words:
+        found = [each for each in call.machine.processes.values() if _is_named(call, word, each.pid, each.command)]
+        if not found:
+            raise Failure(f"{call.name}: ({word}) - No such process")
+        for process in found:
+            if number and (process.pid != 1 or number in process.handlers):
+                process.signal(number)
+    return 0
+
+
+def _is_named(call: Call, word: str, pid: int, command: Sequence[str]) -> bool:
+    if call.name == "kill":
+        return word == str(pid)
+    name = " ".join(command) if "-f" in call.arguments else command[0].rpartition("/")[2]
+    return pid != call.pid and (word in name if call.name == "pkill" else word == name)

@@ -16,13 +16,20 @@ DEPENDENCY = "kajitori.dev/simulated-dependency"
 """`HOST:PORT`, to which the server connects for each request."""
 OUTSIDE = "kajitori.dev/simulated-outside"
 """The addresses outside the cluster that accept that connection, separated by commas."""
+SCRIPTED_IMAGE, PLAYGROUND_IMAGE = "simulated://", "playground://"
+"""How the `imageID` begins in a pod that `sim` reports, and in one with the playground's containers."""
+
+
+def has_containers(pod: Object) -> bool:
+    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+    return any(each.get("imageID", "").startswith(PLAYGROUND_IMAGE) for each in statuses)
 
 
 def server_at(pod: Object, port: int) -> Object | Response:
     """The running container that listens on the port. If no container declares a port, the first listens on all."""
     name, containers = name_of(pod), pod["spec"]["containers"]
     statuses = {each["name"]: each for each in (pod.get("status") or {}).get("containerStatuses") or ()}
-    if any(not each.get("imageID", "").startswith("simulated://") for each in statuses.values() if each.get("imageID")):
+    if any(not each.get("imageID", "").startswith(SCRIPTED_IMAGE) for each in statuses.values() if each.get("imageID")):
         why = f"Pod {name} runs real containers, and no real request is sent here: use `kubectl port-forward`"
         return failed(Fault.NOT_SIMULATED, why)
     declared = {

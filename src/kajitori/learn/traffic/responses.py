@@ -1,10 +1,15 @@
-"""The outcomes of simulated requests. Pure."""
+"""Simulated requests and their outcomes. Pure."""
 
 import random
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Literal
+from typing import Literal, Protocol
+
+from kajitori.why.http_request import HttpRequest
+
+CONNECT = "CONNECT"
+"""The method of a request that only opens a connection."""
 
 
 class Fault(StrEnum):
@@ -13,6 +18,7 @@ class Fault(StrEnum):
     UNKNOWN_HOST = "UnknownHost"
     NO_CONNECTION = "ConnectionRefused"
     TIMEOUT = "Timeout"
+    EMPTY = "EmptyReply"
     NOT_SIMULATED = "NotSimulated"
 
 
@@ -25,6 +31,53 @@ class Response:
     pod: str = ""
     fault: Fault | None = None
     reason: str = ""
+    headers: tuple[tuple[str, str], ...] = ()
+    handover: "Handover | None" = None
+    """If set, this only stands for the response of a container in the playground."""
+
+
+@dataclass(frozen=True, slots=True)
+class Handover:
+    namespace: str
+    ip: str
+    port: int
+    is_proxied: bool
+    path: str = ""
+    """Only if an Ingress has rewritten it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """The names of `headers` are in lower case."""
+
+    url: HttpRequest
+    method: str = "GET"
+    headers: Mapping[str, str] = field(default_factory=dict)
+    body: str = ""
+    client: str = "127.0.0.1"
+    hops: int = 0
+    """The number of servers that have passed it on."""
+
+    @property
+    def target(self) -> str:
+        return self.url.path + (self.url.query and f"?{self.url.query}")
+
+
+Listener = Callable[[Request], Awaitable[Response]]
+
+
+class Network(Protocol):
+    """The network as a terminal or a pod sees it."""
+
+    @property
+    def listeners(self) -> dict[int, Listener]:
+        """The servers on localhost, by port."""
+
+    def address_of(self, host: str) -> str:
+        """Empty if it is unknown."""
+
+    async def send(self, request: Request, count: int = 1) -> "Destination":
+        """Has `count` responses. Raises WhyError, StatusError and Disconnected."""
 
 
 def failed(fault: Fault, reason: str) -> Response:

@@ -1,9 +1,12 @@
 """Follows a URL to the endpoints that may get the request.
 
-The client is a pod without labels in the given namespace. It resolves the hosts of Ingresses, and names that end in
+A terminal is a pod without labels in the given namespace. It resolves the hosts of Ingresses, and names that end in
 `.localhost`, to the Ingress controller.
 """
 
+import random
+import re
+from collections.abc import Callable
 from dataclasses import replace
 from http import HTTPStatus
 
@@ -11,11 +14,12 @@ from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.ingresses import class_names
 from kajitori.api.objects.pods import is_terminal
+from kajitori.api.values import regexes
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.client.interface import Client
 from kajitori.kit.addresses import with_port
 from kajitori.learn.traffic import application
-from kajitori.learn.traffic.responses import Destination, Fault, Response, failed
+from kajitori.learn.traffic.responses import Destination, Fault, Handover, Listener, Request, Response, failed
 from kajitori.network.envoy.resources.clusters import (
     Backend,
     address_in,
@@ -23,10 +27,11 @@ from kajitori.network.envoy.resources.clusters import (
     ready_addresses,
     service_named,
 )
+from kajitori.network.envoy.resources.patterns import path_pattern
 from kajitori.network.policy.documents import Direction
 from kajitori.why.explanation import WhyError
 from kajitori.why.http_request import HttpRequest
-from kajitori.why.ingress_routes import Entrance, through_ingress
+from kajitori.why.ingress_routes import Entrance, rule_for, through_ingress
 from kajitori.why.policies import End, policy_hop
 from kajitori.why.reader import Reader
 from kajitori.why.urls import service_at
@@ -34,18 +39,54 @@ from kajitori.why.view import Unreadable, View
 
 _CLIENT_IPS = {False: "192.0.2.254", True: "2001:db8::fe"}
 """The address of the terminal, for a server without and with IPv6. Both are from the ranges for documentation."""
+LOCALHOST = ("localhost", "127.0.0.1", "::1")
 Endpoint = tuple[str, int]
 
 
 async def destination(client: Client, url: str, namespace: str, host: str = "") -> Destination:
     """`host` is the Host header, if it differs from the URL's. Raises WhyError, StatusError and Disconnected."""
-    view = View(client)
     request = HttpRequest.of(url if "://" in url else f"http://{url}")
-    try:
-        found = await _Router(view, namespace).follow(request, host)
-    except Unreadable as error:
-        raise WhyError(str(error)) from None
-    return replace(found, notes=view.notes)
+    found = await Router(View(client), namespace).route(request, host)
+    return replace(found, responses=[await _ask_container(client, each, request) for each in found.responses])
+
+
+async def _ask_container(client: Client, routed: Response, request: HttpRequest) -> Response:
+    if (to := routed.handover) is None:
+        return routed
+    proxy = core.POD.path(to.namespace, f"{routed.pod}:{to.port}", "proxy")
+    status, _, body = await client.raw("GET", f"{proxy}{to.path or request.path}?{request.query}")
+    if status != HTTPStatus.SERVICE_UNAVAILABLE or b"error trying to reach service" not in body:
+        return Response(status, body.decode(errors="replace"), routed.pod)
+    closed = failed(Fault.NO_CONNECTION, f"Pod {routed.pod} has no HTTP server on port {to.port}")
+    return behind_proxy(closed) if to.is_proxied else closed
+
+
+class RoutedNetwork:
+    """The `Network` of a terminal outside the playground."""
+
+    def __init__(self, client: Client, namespace: Callable[[], str]) -> None:
+        self._client, self._namespace = client, namespace
+        self.listeners: dict[int, Listener] = {}
+
+    def address_of(self, host: str) -> str:
+        return ""
+
+    async def send(self, request: Request, count: int = 1) -> Destination:
+        found = await destination(self._client, request.url.url, self._namespace(), request.headers.get("host", ""))
+        return replace(found, responses=found.send(count, random.Random()))
+
+
+def behind_proxy(response: Response) -> Response:
+    return response if response.fault in (None, Fault.NOT_SIMULATED) else _from_proxy(HTTPStatus(503), response.reason)
+
+
+def _rewritten_path(request: HttpRequest, ingresses: list[Object]) -> str:
+    """Empty if the request's rule has no rewrite-target."""
+    if (rule := rule_for(request, ingresses)) is None or not (target := rule.settings.rewrite_target):
+        return ""
+    found = regexes.compiled(f"^{path_pattern(rule.path)}$").search(request.path)
+    groups = dict(enumerate(found.groups() if found else (), 1))
+    return re.sub(r"\$([1-9])", lambda each: groups.get(int(each[1])) or "", target) or "/"
 
 
 def _only(response: Response) -> Destination:
@@ -56,11 +97,21 @@ def _from_proxy(status: HTTPStatus, reason: str) -> Response:
     return Response(status.value, f"{status.value} {status.phrase}\n", reason=reason)
 
 
-class _Router:
-    def __init__(self, view: View, namespace: str) -> None:
-        self._view, self._namespace = view, namespace
+class Router:
+    """`source` is the pod that sends, if it is not a terminal."""
 
-    async def follow(self, request: HttpRequest, host: str) -> Destination:
+    def __init__(self, view: View, namespace: str, source: Object | None = None) -> None:
+        self._view, self._namespace = view, namespace
+        self._source = source or {"metadata": {"name": "terminal", "namespace": namespace}, "spec": {"containers": []}}
+
+    async def route(self, request: HttpRequest, host: str) -> Destination:
+        """Raises like `destination`."""
+        try:
+            return replace(await self._follow(request, host), notes=self._view.notes)
+        except Unreadable as error:
+            raise WhyError(str(error)) from None
+
+    async def _follow(self, request: HttpRequest, host: str) -> Destination:
         view, name = self._view, request.host
         if backend := await self._backend(request, self._namespace):
             return await self._service(backend, is_proxied=False)
@@ -80,7 +131,7 @@ class _Router:
             return _only(failed(Fault.NO_CONNECTION, f"no Service has the node port {request.port}"))
         routed = replace(request, host=HttpRequest.of(f"http://{host}").host) if host else request
         if entrance := await through_ingress(Reader(view.client, view.notes), routed, ingresses):
-            return await self._ingress(entrance)
+            return await self._ingress(entrance, _rewritten_path(routed, ingresses))
         if not class_names(await view.some(networking.INGRESS_CLASS)):
             return _only(failed(Fault.NO_CONNECTION, "there is no IngressClass of Kajitori's Ingress controller"))
         return _only(_from_proxy(HTTPStatus.NOT_FOUND, f"no Ingress has a rule for {routed.host}{routed.path}"))
@@ -96,7 +147,7 @@ class _Router:
             return Backend(*service, str(request.port))
         return await service_at(self._view, request, namespace, has_route=False)
 
-    async def _ingress(self, entrance: Entrance) -> Destination:
+    async def _ingress(self, entrance: Entrance, path: str) -> Destination:
         hop = entrance.hops[-1]
         if hop.reason != "Matched":
             statuses = {"Redirect": HTTPStatus.FOUND, "MalformedPath": HTTPStatus.BAD_REQUEST}
@@ -104,7 +155,7 @@ class _Router:
             return _only(_from_proxy(status, f"{hop.subject}: {hop.message}"))
         behind = await self._service(entrance.backends[0], is_proxied=True)
         responses = [
-            each if each.fault in (None, Fault.NOT_SIMULATED) else _from_proxy(HTTPStatus(503), each.reason)
+            replace(each, handover=replace(each.handover, path=path)) if each.handover else behind_proxy(each)
             for each in behind.responses
         ]
         return Destination(responses, "round-robin")
@@ -153,10 +204,11 @@ class _Router:
         return {ip: pod for pod in await self._view.all(core.POD, namespace) for ip in _ips(pod)}
 
     async def _pod(self, pod: Object, endpoint: Endpoint, *, is_proxied: bool) -> Response:
-        client = {"metadata": {"name": "terminal", "namespace": self._namespace}, "spec": {"containers": []}}
-        server = await self._connect(None if is_proxied else client, pod, endpoint)
+        server = await self._connect(None if is_proxied else self._source, pod, endpoint)
         if isinstance(server, Response):
             return server
+        if application.has_containers(pod):
+            return Response(pod=name_of(pod), handover=Handover(namespace_of(pod), *endpoint, is_proxied))
         text = await application.annotation(pod, server, application.RESPONSE, self._view) or "Hello"
         if needed := await application.annotation(pod, server, application.DEPENDENCY, self._view):
             if isinstance(reached := await self._dependency(pod, needed), Response):
@@ -193,6 +245,15 @@ class _Router:
     async def _connect(self, client: Object | None, pod: Object, endpoint: Endpoint) -> Object | Response:
         """The container that accepts the connection. Without `client`, policies must allow every client."""
         ip, port = endpoint
+        if denial := await self._denial(client, pod, ip, ("TCP", port)):
+            return failed(Fault.TIMEOUT, denial)
+        return {} if application.has_containers(pod) else application.server_at(pod, port)
+
+    async def denial(self, pod: Object, ip: str, port: tuple[str, int]) -> str:
+        """Why a NetworkPolicy drops the source's packets; empty if none does."""
+        return await self._denial(self._source, pod, ip, port)
+
+    async def _denial(self, client: Object | None, pod: Object, ip: str, port: tuple[str, int]) -> str:
         server, source = await self._end(pod, ip), None
         if client is not None:
             own = next((each for each in _ips(client) if (":" in each) == (":" in ip)), _CLIENT_IPS[":" in ip])
@@ -200,9 +261,9 @@ class _Router:
         for direction, end, other in ((Direction.EGRESS, source, server), (Direction.INGRESS, server, source)):
             if end is not None:
                 policies = await self._view.all(networking.NETWORK_POLICY, namespace_of(end.document))
-                if (hop := policy_hop(policies, direction, end, other, ("TCP", port))).state != "ok":
-                    return failed(Fault.TIMEOUT, hop.message)
-        return application.server_at(pod, port)
+                if (hop := policy_hop(policies, direction, end, other, port)).state != "ok":
+                    return hop.message
+        return ""
 
     async def _end(self, pod: Object, ip: str) -> End:
         namespaces = {name_of(each): labels_of(each) for each in await self._view.some(core.NAMESPACE)}

@@ -10,6 +10,7 @@ from kajitori.api.meta import Object, name_of, owner_reference
 from kajitori.api.schema.conform import fill
 from kajitori.api.values.go_text import quoted
 from kajitori.api.values.images import parse_image
+from kajitori.learn.shell.kubectl import streams
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
 from kajitori.learn.shell.kubectl.differences import definition
 from kajitori.learn.shell.kubectl.errors import Error
@@ -204,7 +205,10 @@ async def run(k: Kubectl) -> None:
         "command" if flags.is_on("command") else "args": arguments,
         "env": [dict(zip(("name", "value"), each.split("=", 1), strict=True)) for each in flags.every("env")],
         "ports": [{"containerPort": port_number(flags.text("port"))}] if "port" in flags else None,
+        **streams.stream_fields(k),
     }
     metadata = {"name": name, "labels": parse_labels(flags.text("labels") or f"run={name}")}
     spec = {"containers": [container], "dnsPolicy": "ClusterFirst", "restartPolicy": restart}
     await submit(k, "pods", {"metadata": metadata, "spec": spec})
+    if streams.attaches(k):
+        await streams.follow_run(k, name)

@@ -34,8 +34,8 @@ async def logs(k: Kubectl) -> None:
         k.errors[0] = Error(f"error from server (NotFound): {error} in namespace {quoted(k.namespace)}")
     elif not targets and not k.errors:
         k.note_none()
-    pods = [await _pod_of(k, each) for each in targets]
-    sources = [(pod, name) for pod in pods for name in _container_names(k, pod, container)]
+    pods = [await pod_of(k, each) for each in targets]
+    sources = [(pod, name) for pod in pods for name in container_names(k, pod, container)]
     if not flags.is_on("follow"):
         for source in sources:
             await _print(k, *source)
@@ -53,7 +53,7 @@ async def logs(k: Kubectl) -> None:
             reader.cancel()
 
 
-async def _pod_of(k: Kubectl, target: Target) -> Target:
+async def pod_of(k: Kubectl, target: Target, *, is_quiet: bool = False) -> Target:
     if target.kind.kind == "Pod":
         return target
     if not (selector := cells.at(target.obj, "spec.selector")):
@@ -63,7 +63,7 @@ async def _pod_of(k: Kubectl, target: Target) -> Target:
     if not (pods := await k.items(f"/api/v1/namespaces/{target.namespace}/pods", labelSelector=text)):
         raise Error(f"{target} has no pods")
     (pod,) = listed(await k.kind("pods"), [min(pods, key=_preference)])
-    if len(pods) > 1:
+    if len(pods) > 1 and not is_quiet:
         k.note(f"Found {len(pods)} pods, using {pod}")
     return pod
 
@@ -77,7 +77,7 @@ def _preference(pod: Object) -> tuple[object, ...]:
     return not pod["spec"].get("nodeName"), phase, not is_ready(pod), ready_since, -restarts, created
 
 
-def _container_names(k: Kubectl, pod: Target, given: str) -> list[str]:
+def container_names(k: Kubectl, pod: Target, given: str) -> list[str]:
     spec = pod.obj["spec"]
     names = [each["name"] for each in containers_of(spec)]
     if k.flags.is_on("all-containers"):

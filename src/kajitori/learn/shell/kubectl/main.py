@@ -34,6 +34,8 @@ _EXPOSE = "port= target-port= protocol= type= name= l,labels= selector= cluster-
 _LOGS = "c,container= all-containers f,follow p,previous tail# since= timestamps prefix l,selector= max-log-requests#"
 _GET = "o,output= w,watch sort-by= show-labels L,label-columns= no-headers ignore-not-found show-managed-fields"
 _DELETE = "all force now grace-period# cascade? wait timeout= ignore-not-found dry-run? o,output="
+_TTY = "i,stdin t,tty q,quiet"
+_ATTACH = f"attach rm pod-running-timeout= {_TTY}"
 _SERVICE = "networking.service", "NAME"
 COMMANDS = {
     "get": Command("get.get", _OBJECTS, f"{_SELECT} {_SCOPE} {_GET}", "List objects"),
@@ -47,6 +49,21 @@ COMMANDS = {
         "discovery.explain", "TYPE[.FIELD...]", "recursive api-version=", "Show the documentation of a field"
     ),
     "logs": Command("logs.logs", "POD|TYPE/NAME [CONTAINER]", _LOGS, "Print the log of a container"),
+    "exec": Command(
+        "streams.execute", "POD|TYPE/NAME -- COMMAND...", f"c,container= {_TTY}", "Run a command in a container"
+    ),
+    "attach": Command("streams.attach", "POD|TYPE/NAME", f"c,container= {_TTY}", "Attach to a container's process"),
+    "cp": Command("streams.copy", "[POD:]SOURCE [POD:]TARGET", "c,container=", "Copy files from or to a container"),
+    "debug": Command(
+        "streams.debug",
+        "POD [-- COMMAND...]",
+        f"image= c,container= target= copy-to= share-processes attach {_TTY}",
+        "Add a container for debugging",
+    ),
+    "port-forward": Command(
+        "forwarding.port_forward", "POD|TYPE/NAME [LOCAL:]PORT...", "address=", "Forward ports to a pod"
+    ),
+    "proxy": Command("forwarding.proxy", "", "p,port#", "Serve the API on a port"),
     "events": Command("events.events", "", "A,all-namespaces for= types= w,watch no-headers", "List events"),
     "top node": Command(
         "top.nodes", "[NAME]", "l,selector= sort-by= no-headers", "Show the CPU and memory usage of nodes"
@@ -87,7 +104,7 @@ COMMANDS = {
     "run": Command(
         "generators.run",
         "NAME [-- ARGUMENT...]",
-        f"image= port= env= l,labels= restart= command image-pull-policy= {_WRITE}",
+        f"image= port= env= l,labels= restart= command image-pull-policy= {_ATTACH} {_WRITE}",
         "Create a pod",
     ),
     "expose": Command(
@@ -154,7 +171,6 @@ _ALIASES = {
 }
 _FIXES = {
     "edit": "use the tab YAML under Resources, or run `kubectl get -o yaml > FILE`, edit the file, and apply it",
-    "port-forward": "`curl SERVICE` shows which simulated pod responds",
 }
 
 

@@ -1,0 +1,189 @@
+"""Carries requests between the terminal and containers. `learn.traffic` applies Services, Ingresses and policies."""
+
+import random
+import re
+from collections.abc import Callable
+from dataclasses import replace
+from ipaddress import ip_network
+
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.api.resource import Resource
+from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
+from kajitori.apiserver.requests.interfaces import Objects
+from kajitori.client.interface import Client
+from kajitori.learn.containers import dns
+from kajitori.learn.shell.filesystem import FILE, FileSystem
+from kajitori.learn.traffic.responses import Destination, Fault, Listener, Request, Response, failed
+from kajitori.learn.traffic.routing import LOCALHOST, Router, behind_proxy
+from kajitori.network.envoy.resources.clusters import address_in
+from kajitori.why.view import View
+
+HOPS_MAX = 8
+"""Ends a loop of proxies."""
+API_ADDRESS = "10.96.0.1"
+_DNS_POD: Object = {
+    "metadata": {"name": "coredns", "namespace": "kube-system", "labels": {"k8s-app": "kube-dns"}},
+    "spec": {"containers": []},
+    "status": {"podIPs": [{"ip": dns.SERVER}]},
+}
+"""What the DNS server is to a NetworkPolicy."""
+
+
+class _CachedView(View):
+    """A pod may send many requests per second."""
+
+    def __init__(self, client: Client, objects: Objects) -> None:
+        super().__init__(client)
+        self._objects = objects
+
+    async def cluster_domain(self) -> str:
+        return CLUSTER_DOMAIN
+
+    async def get(self, resource: Resource, name: str, namespace: str = "") -> Object | None:
+        return self._objects.cached(resource, name, namespace)
+
+    async def _list(self, resource: Resource, namespace: str, labels: str = "", fields: str = "") -> list[Object]:
+        if labels or fields:
+            return await super()._list(resource, namespace, labels, fields)
+        return list(self._objects.cached_list(resource, namespace))
+
+
+class Fabric:
+    """The network of the whole cluster. `api` is the API server."""
+
+    def __init__(self, objects: Objects, client: Client, api: Listener) -> None:
+        self.objects, self._client = objects, client
+        self.hosts: dict[str, dict[int, Listener]] = {API_ADDRESS: {443: api}}
+        """The servers by address and port."""
+        self.forwarded: dict[int, Listener] = {}
+        """Those on the localhost of all terminals."""
+        self._addresses: dict[str, str] = {}
+        self._last: dict[str, int] = {}
+        """The last host number that each node has given out."""
+
+    def assign_address(self, pod: Object) -> str:
+        """From the range of the pod's node; empty if none is free."""
+        if known := (pod.get("status") or {}).get("podIP") or self._addresses.get(uid_of(pod)):
+            return str(known)
+        node = self.objects.cached(core.NODE, node_name(pod))
+        if node is None or not (cidr := node["spec"].get("podCIDR")):
+            return ""
+        pods = {uid_of(each): each for each in self.objects.cached_list(core.POD) if not is_terminal(each)}
+        self._addresses = {uid: address for uid, address in self._addresses.items() if uid in pods}
+        taken = {*self._addresses.values(), *self.hosts, *(each["status"].get("podIP") for each in pods.values())}
+        network = ip_network(cidr, strict=False)
+        for _ in range(size := network.num_addresses - 3):
+            number = self._last[cidr] = (self._last.get(cidr, -1) + 1) % size
+            if (address := str(network[number + 2])) not in taken:
+                self._addresses[uid_of(pod)] = address
+                return address
+        return ""
+
+    def router(self, namespace: str, source: Object | None = None) -> Router:
+        return Router(_CachedView(self._client, self.objects), namespace, source)
+
+    async def deliver(self, address: str, port: int, request: Request) -> Response:
+        listener = self.hosts.get(address, {}).get(port)
+        if listener is None or request.hops > HOPS_MAX:
+            return failed(Fault.NO_CONNECTION, f"nothing listens at {address}:{port}")
+        return await listener(request)
+
+    async def send(self, found: Destination, request: Request, count: int) -> Destination:
+        return replace(
+            found, responses=[await self._complete(each, request) for each in found.send(count, random.Random())]
+        )
+
+    async def _complete(self, routed: Response, request: Request) -> Response:
+        if (to := routed.handover) is None:
+            return routed
+        if not to.is_proxied:
+            return await self.deliver(to.ip, to.port, request)
+        url = replace(request.url, scheme="http", path=to.path or request.url.path)
+        proxied = replace(request, url=url, headers={**request.headers, "x-forwarded-for": request.client})
+        return behind_proxy(await self.deliver(to.ip, to.port, proxied))
+
+
+class TerminalNetwork:
+    def __init__(self, fabric: Fabric, namespace: Callable[[], str]) -> None:
+        self._fabric, self._namespace = fabric, namespace
+        self.listeners = fabric.forwarded
+
+    def address_of(self, host: str) -> str:
+        return ""
+
+    async def send(self, request: Request, count: int = 1) -> Destination:
+        if request.url.host in LOCALHOST and (listener := self.listeners.get(request.url.port)):
+            return Destination([await listener(request) for _ in range(count)])
+        found = await self._fabric.router(self._namespace()).route(request.url, request.headers.get("host", ""))
+        return await self._fabric.send(found, replace(request, client="192.0.2.254"), count)
+
+
+class PodNetwork:
+    """Names are resolved as /etc/hosts and /etc/resolv.conf of `files` say."""
+
+    def __init__(self, fabric: Fabric, pod: Object, address: str, files: FileSystem | None = None) -> None:
+        self.fabric, self.address = fabric, address
+        self.listeners = fabric.hosts.get(address, {})
+        self._pod, self._files = pod, files
+
+    def _lines(self, path: str) -> list[list[str]]:
+        text = self._files.read(path) if self._files and self._files.kind(path) == FILE else ""
+        return [words for line in text.splitlines() if (words := line.partition("#")[0].split())]
+
+    def _setting(self, name: str) -> list[str]:
+        return [word for key, *words in self._lines("/etc/resolv.conf") if key == name for word in words]
+
+    @property
+    def name_server(self) -> str:
+        return next(iter(self._setting("nameserver")), "127.0.0.1")
+
+    @property
+    def searches(self) -> list[str]:
+        return self._setting("search")
+
+    def _router(self) -> Router:
+        pod = self.fabric.objects.cached(core.POD, name_of(self._pod), namespace_of(self._pod)) or self._pod
+        return self.fabric.router(namespace_of(pod), pod | {"status": {"podIPs": [{"ip": self.address}]}})
+
+    async def reaches_dns(self) -> bool:
+        if self.name_server != dns.SERVER:
+            return False
+        has_policies = any(self.fabric.objects.cached_list(networking.NETWORK_POLICY, namespace_of(self._pod)))
+        return not (has_policies and await self._router().denial(_DNS_POD, dns.SERVER, ("UDP", 53)))
+
+    def search(self, host: str) -> dns.Answer | None:
+        names = [host[:-1]] if host.endswith(".") else [*(f"{host}.{domain}" for domain in self.searches), host]
+        return next(filter(None, (dns.look_up(self.fabric.objects, name.lower()) for name in names)), None)
+
+    def _without_dns(self, host: str) -> str:
+        listed = (address for address, *names in self._lines("/etc/hosts") if host in names)
+        return host if address_in(host) else next(listed, "")
+
+    def address_of(self, host: str) -> str:
+        return self._without_dns(host) or next(iter((self.search(host) or dns.Answer(host)).addresses), "")
+
+    def is_outside(self, host: str) -> bool:
+        """Whether a name that has no address here may have one on the Internet."""
+        name = ((self.search(host) or dns.Answer(host)).alias or host).removesuffix(".")
+        last = name.rpartition(".")[2]
+        is_inside = last in ("svc", "local") or self.fabric.objects.cached(core.NAMESPACE, last)
+        return bool(re.search(r"\.([a-z]{2,3}|info|internal)$", name)) and not is_inside
+
+    async def send(self, request: Request, count: int = 1) -> Destination:
+        host, port = request.url.host, request.url.port
+        if not (self._without_dns(host) or await self.reaches_dns()):
+            return Destination([failed(Fault.UNKNOWN_HOST, "the DNS server is not reachable")])
+        if not (address := self.address_of(host)):
+            is_outside = self.is_outside(host)
+            return Destination([failed(Fault.UNKNOWN_HOST, "")], notes=[f"the Internet ({host})"] * is_outside)
+        is_local = address in LOCALHOST
+        request = replace(request, client="127.0.0.1" if is_local else self.address)
+        if is_local or address in (self.address, API_ADDRESS):
+            address = self.address if is_local else address
+            return Destination([await self.fabric.deliver(address, port, request) for _ in range(count)])
+        found = await self._router().route(replace(request.url, host=address), request.headers.get("host", host))
+        if ip_network(address).is_global and found.responses[0].fault is Fault.TIMEOUT:
+            found = replace(found, notes=[f"the Internet ({address})"])
+        return await self.fabric.send(found, request, count)

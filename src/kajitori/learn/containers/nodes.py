@@ -1,0 +1,171 @@
+"""Decides which pods have containers, and runs a kubelet for each healthy node with such pods."""
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterator, MutableMapping
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from kajitori.api.errors import BadRequest, ServiceUnavailable
+from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, NODE, PERSISTENT_VOLUME
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.objects.pods import containers_of, node_name
+from kajitori.client.cache import Cache
+from kajitori.client.events import EventRecorder
+from kajitori.client.interface import Client, WatchEventType
+from kajitori.kit.cache import BoundedCache
+from kajitori.kit.clock import Clock
+from kajitori.kit.http_messages import Failure
+from kajitori.kubelet.pods.state import reported_containers
+from kajitori.kubelet.server.log_runs import log_record
+from kajitori.learn.containers.container import Container
+from kajitori.learn.containers.images import Registry
+from kajitori.learn.containers.kubelet import PlaygroundKubelet
+from kajitori.learn.containers.network import Fabric, PodNetwork, TerminalNetwork
+from kajitori.learn.containers.notices import Notices
+from kajitori.learn.containers.runtime import PlaygroundRuntime, Shared
+from kajitori.learn.containers.volumes import Disks
+from kajitori.learn.course.classroom import LABEL as LESSON
+from kajitori.learn.shell.engine import Engine
+from kajitori.learn.shell.streams import Write
+from kajitori.learn.traffic import application
+from kajitori.sim import behaviour
+from kajitori.sim.node import failure_of
+
+_DECISIONS_MAX = 4096
+_SCRIPTS = (behaviour.RUNS_FOR, application.RESPONSE, application.DEPENDENCY)
+logger = logging.getLogger(__name__)
+
+
+class ContainerNodes:
+    """The `Containers` of terminals, and the `Neighbour` of `sim`. `saved` is for `Disks`."""
+
+    def __init__(
+        self,
+        fabric: Fabric,
+        client: Client,
+        cache: Cache,
+        clock: Clock,
+        engine: Engine,
+        images: Registry,
+        saved: MutableMapping[str, str],
+    ) -> None:
+        self._objects, self._client, self._cache = fabric.objects, client, cache
+        self.on_note: Write = lambda text: None
+        self._events = EventRecorder(client, clock, "playground")
+        self.notices = Notices(self._events, lambda text: self.on_note(text))
+        self._shared = Shared(clock, engine, images, fabric, Disks(clock, self.notices, saved), self.notices)
+        self._scripted: BoundedCache[str, bool] = BoundedCache(_DECISIONS_MAX)
+        self._needed: set[str] = set()
+        self._runtimes: dict[str, PlaygroundRuntime] = {}
+        self._kubelets: dict[str, tuple[PlaygroundKubelet, asyncio.Task[None]]] = {}
+        self._changed = asyncio.Event()
+
+    def is_scripted(self, pod: Object) -> bool:
+        """Whether `sim` reports the pod from rules, without containers. The first decision stays."""
+        if (known := self._scripted.get(uid_of(pod))) is None:
+            known = self._scripted[uid_of(pod)] = self._decide(pod)
+            if known and not pod["status"].get("startTime"):
+                self.notices.report(pod, "scripted", self._placeholder(pod))
+        if not known and node_name(pod) not in self._needed:
+            self._needed.add(node_name(pod))
+            self._changed.set()
+        return known
+
+    def _unknown_images(self, pod: Object) -> list[str]:
+        return [
+            each["image"] for each in containers_of(pod["spec"]) if not self._shared.registry.entries(each["image"])
+        ]
+
+    def _placeholder(self, pod: Object) -> str:
+        return str((self._unknown_images(pod) or [pod["spec"]["containers"][0]["image"]])[0])
+
+    def _decide(self, pod: Object) -> bool:
+        if earlier := next((each["containerID"] for each in reported_containers(pod) if each.get("containerID")), ""):
+            return bool(earlier.startswith(application.SCRIPTED_IMAGE))
+        namespace, is_unknown = self._objects.cached(NAMESPACE, namespace_of(pod)), bool(self._unknown_images(pod))
+        if annotations_of(pod).keys() & _SCRIPTS or (is_unknown and namespace and LESSON in labels_of(namespace)):
+            return True
+        rules = behaviour.read_rules(self._objects.cached(CONFIG_MAP, behaviour.NAME, behaviour.NAMESPACE))
+        is_tool = any(each.get(field) for each in pod["spec"]["containers"] for field in ("command", "args", "stdin"))
+        return any(rule.fits(pod) and (rule.labels or rule.image or is_unknown or not is_tool) for rule in rules)
+
+    def assign_address(self, pod: Object) -> str:
+        return self._shared.fabric.assign_address(pod)
+
+    async def run(self) -> None:
+        def volume_changed(kind: WatchEventType, volume: Object, _old: Object | None) -> None:
+            if kind is WatchEventType.DELETED:
+                self._shared.disks.delete(uid_of(volume))
+
+        self._cache.informer(NODE).subscribe(lambda *_: self._changed.set())
+        self._cache.informer(PERSISTENT_VOLUME).subscribe(volume_changed)
+        with TemporaryDirectory() as root:
+            try:
+                while await self._changed.wait():
+                    self._changed.clear()
+                    for name in sorted(self._needed):
+                        await self._reconcile(name, Path(root, name))
+            finally:
+                for name in list(self._runtimes):
+                    await self._stop(name, is_gone=True)
+                await self._events.close()
+
+    async def _reconcile(self, name: str, root: Path) -> None:
+        node = self._objects.cached(NODE, name)
+        if node is None or failure_of(node):
+            await self._stop(name, is_gone=node is None)
+        elif name not in self._kubelets and SIMULATED in labels_of(node) and _is_complete(node):
+            runtime = self._runtimes.setdefault(name, PlaygroundRuntime(node, self._shared))
+            kubelet = PlaygroundKubelet(node, root, self._client, self._cache, runtime, self._shared, self.is_scripted)
+            self._kubelets[name] = kubelet, asyncio.create_task(kubelet.run())
+            self._kubelets[name][1].add_done_callback(_log_failure)
+
+    async def _stop(self, name: str, *, is_gone: bool) -> None:
+        """The containers of a node that has only failed keep running."""
+        if name in self._kubelets:
+            _, task = self._kubelets.pop(name)
+            task.cancel()
+            await asyncio.wait([task])
+        if is_gone and (runtime := self._runtimes.pop(name, None)):
+            for sandbox_id in list(runtime.boxes):
+                await runtime.remove_sandbox(sandbox_id)
+
+    def find(self, pod: Object, name: str, *, previous: bool = False) -> Container:
+        """Raises StatusError."""
+        if not (node := node_name(pod)):
+            raise BadRequest(f"pod {name_of(pod)} does not have a host assigned")
+        if self.is_scripted(pod):
+            raise BadRequest(self.notices.text("scripted", self._placeholder(pod)))
+        if (found := self._objects.cached(NODE, node)) is None or failure_of(found):
+            raise ServiceUnavailable(f"error dialing backend: node {node} is unreachable")
+        if (worker := self._kubelets[node][0].workers.get(uid_of(pod)) if node in self._kubelets else None) is None:
+            raise BadRequest(f'container "{name}" in pod "{name_of(pod)}" is waiting to start: ContainerCreating')
+        try:
+            return self._runtimes[node].running[log_record(worker, name, previous=previous).id]
+        except Failure as error:
+            raise BadRequest(error.message) from None
+        except KeyError:
+            raise BadRequest(f'container "{name}" ended before this page was loaded, and logs are not saved') from None
+
+    def running_on(self, node: str) -> Iterator[Container]:
+        runtime = self._runtimes.get(node)
+        return (each for each in (runtime.running.values() if runtime else ()) if each.is_running)
+
+    def terminal_network(self, namespace: Callable[[], str]) -> TerminalNetwork:
+        return TerminalNetwork(self._shared.fabric, namespace)
+
+    def pod_network(self, pod: Object) -> PodNetwork | None:
+        return None if self.is_scripted(pod) else PodNetwork(self._shared.fabric, pod, pod["status"].get("podIP", ""))
+
+
+def _is_complete(node: Object) -> bool:
+    status = node["status"]
+    has_resources = all({"cpu", "memory"} <= (status.get(field) or {}).keys() for field in ("capacity", "allocatable"))
+    return has_resources and bool(status.get("addresses"))
+
+
+def _log_failure(task: asyncio.Task[None]) -> None:
+    if not task.cancelled():
+        logger.error("a kubelet has ended", exc_info=task.exception())

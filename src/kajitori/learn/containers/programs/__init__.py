@@ -1,0 +1,1 @@
+"""The programs that only containers have. `bases` lists them."""

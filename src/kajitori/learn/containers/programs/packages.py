@@ -1,0 +1,29 @@
+"""`apt-get` and `apk`, which can install the programs that the playground has."""
+
+from kajitori.learn.containers.machine import not_simulated
+from kajitori.learn.shell.call import Call
+from kajitori.learn.shell.processes import STUB
+
+_PACKAGES = {
+    **{name: (name,) for name in ("bash", "curl", "jq", "stress", "tree", "wget")},
+    **dict.fromkeys(("dnsutils", "bind9-dnsutils", "bind-tools"), ("dig", "nslookup")),
+    **dict.fromkeys(("netcat", "netcat-openbsd"), ("nc",)),
+    **dict.fromkeys(("iputils", "iputils-ping"), ("ping",)),
+    "procps": ("pkill", "ps", "watch"),
+    "redis-tools": ("redis-cli",),
+}
+
+
+async def run(call: Call) -> int:
+    verb, *names = [each for each in call.arguments if not each.startswith("-")] or [""]
+    unknown = [name for name in names if name not in _PACKAGES]
+    if unknown or verb not in ("update", "install", "add"):
+        raise not_simulated(call, " ".join((call.name, verb, *unknown)))
+    if verb == "update":
+        call.out(f"Nothing is downloaded. The simulated packages are: {' '.join(sorted(_PACKAGES))}\n")
+    for name in names:
+        for program in _PACKAGES[name]:
+            call.machine.files.write(f"/bin/{program}", STUB + program)
+            call.machine.files.set_mode(f"/bin/{program}", 0o755)
+        call.out(f"Setting up {name} (simulated) ...\n")
+    return 0

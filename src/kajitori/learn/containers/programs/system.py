@@ -1,0 +1,70 @@
+"""Programs that describe the container."""
+
+from kajitori.learn.containers.machine import machine_of, not_simulated
+from kajitori.learn.shell.call import Call, Failure
+from kajitori.learn.shell.file_programs import account_names
+from kajitori.learn.shell.utilities import options
+
+
+async def hostname(call: Call) -> int:
+    flags, machine = options("hostname", "i I f,fqdn s d", call.arguments, 0), machine_of(call)
+    lines = (line.split() for line in machine.files.read("/etc/hosts").splitlines())
+    full = next((words[1] for words in lines if machine.hostname in words[1:]), machine.hostname)
+    short, _, domain = full.partition(".")
+    texts = {"i": machine.network.address, "I": machine.network.address, "fqdn": full, "s": short, "d": domain}
+    call.out(next((texts[name] for name in flags.given), machine.hostname) + "\n")
+    return 0
+
+
+async def uname(call: Call) -> int:
+    flags = options("uname", "a s n r m", call.arguments, 0)
+    facts = {"s": "Linux", "n": call.machine.hostname, "r": "simulated", "m": "x86_64"}
+    call.out((" ".join(text for name, text in facts.items() if name in flags or "a" in flags) or "Linux") + "\n")
+    return 0
+
+
+async def identify(call: Call) -> int:
+    flags, files = options("id", "u g G n", call.arguments, 0), call.machine.files
+    (uid, gid, others), groups = files.user, account_names(files, "group")
+    rows = {
+        "u": ("uid", [uid], account_names(files, "passwd")),
+        "g": ("gid", [gid], groups),
+        "G": ("groups", sorted({gid, *others}), groups),
+    }
+    parts = []
+    for flag, (title, numbers, names) in rows.items():
+        if flag in flags:
+            parts += [str(names.get(each, each) if "n" in flags else each) for each in numbers]
+        elif not flags.given:
+            parts.append(
+                f"{title}=" + ",".join(f"{each}({names[each]})" if each in names else str(each) for each in numbers)
+            )
+    call.out(" ".join(parts) + "\n")
+    return 0
+
+
+async def whoami(call: Call) -> int:
+    files = call.machine.files
+    if (name := account_names(files, "passwd").get(files.user.uid)) is None:
+        problem = "unknown uid" if call.machine.is_busybox else "cannot find name for user ID"
+        raise Failure(f"whoami: {problem} {files.user.uid}")
+    call.out(f"{name}\n")
+    return 0
+
+
+async def ps(call: Call) -> int:
+    if not set("".join(call.arguments)) <= set("-Aaefuwx"):
+        raise not_simulated(call, f"ps {' '.join(call.arguments)}")
+    files = call.machine.files
+    user = account_names(files, "passwd").get(files.user.uid, str(files.user.uid))
+    rows = (f"{pid:5} {user:8}  0:00 {' '.join(each.command)}\n" for pid, each in call.machine.processes.items())
+    call.out("PID   USER     TIME  COMMAND\n" + "".join(rows))
+    return 0
+
+
+async def mount(call: Call) -> int:
+    if call.arguments:
+        raise not_simulated(call, f"mount {' '.join(call.arguments)}")
+    for point, each in call.machine.files.mounts.items():
+        call.out(f"simulated on {point} type tmpfs ({'ro' if each.read_only else 'rw'},relatime)\n")
+    return 0

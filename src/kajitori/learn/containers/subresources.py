@@ -1,0 +1,92 @@
+"""Logs, proxies and metrics of the playground's containers, for which an API server would call a kubelet or a pod."""
+
+import random
+from collections.abc import AsyncIterator, Mapping
+from pathlib import Path
+
+from kajitori.api.errors import BadRequest, ServiceUnavailable
+from kajitori.api.meta import Object
+from kajitori.api.times import parse_timestamp
+from kajitori.apiserver.requests.interfaces import Objects
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.streams.kubelets import Kubelets
+from kajitori.apiserver.streams.proxies import Proxies
+from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
+from kajitori.client.connection import Address
+from kajitori.kit.clock import Clock
+from kajitori.kubelet.runtime.labels import POD_UID
+from kajitori.kubelet.server.logs import LogOptions, Renderer
+from kajitori.learn.containers.log import Log
+from kajitori.learn.containers.network import API_ADDRESS, Fabric
+from kajitori.learn.containers.nodes import ContainerNodes
+from kajitori.learn.shell.filesystem import decode, encode
+from kajitori.learn.traffic.responses import Request
+from kajitori.sim.kubelets import SimulatedKubelets
+from kajitori.why.http_request import HttpRequest
+
+
+class PlaygroundKubelets(SimulatedKubelets):
+    def __init__(self, nodes: ContainerNodes, clock: Clock, objects: Objects) -> None:
+        super().__init__(objects)
+        self._nodes, self._clock = nodes, clock
+
+    def log(self, pod: Object, container: str, query: Query) -> bytes | AsyncIterator[bytes]:
+        if self._nodes.is_scripted(pod):
+            return super().log(pod, container, query)
+        numbers = {name: int(text) for name in ("sinceSeconds", "tailLines", "limitBytes") if (text := query.get(name))}
+        try:
+            since_s = parse_timestamp(text) if (text := query.get("sinceTime")) else None
+        except ValueError as error:
+            raise BadRequest(f"sinceTime: {error}") from None
+        options = LogOptions(
+            follow=query.flag("follow"),
+            timestamps=query.flag("timestamps"),
+            tail_lines=numbers.get("tailLines"),
+            since_s=self._clock.now() - numbers["sinceSeconds"] if "sinceSeconds" in numbers else since_s,
+            limit_bytes=numbers.get("limitBytes"),
+        )
+        return _render(self._nodes.find(pod, container, previous=query.flag("previous")).log, options)
+
+    async def summary_of(self, node: str) -> Object:
+        summary = await super().summary_of(node)
+        entries = {(pod["podRef"]["uid"], each["name"]): each for pod in summary["pods"] for each in pod["containers"]}
+        for container in self._nodes.running_on(node):
+            machine, own = container.machine, entries.get((container.record.labels[POD_UID], container.record.name))
+            for entry in filter(None, (own, summary["node"])):
+                entry["cpu"]["usageNanoCores"] += int(min(machine.pace.cores(), machine.cores_max) * 1e9)
+                entry["memory"]["workingSetBytes"] += machine.memory_bytes
+        return summary
+
+
+async def _render(log: Log, options: LogOptions) -> AsyncIterator[bytes]:
+    renderer = Renderer(options)
+    async for entries in log.read(options.tail_lines, follow=options.follow):
+        if chunk := b"".join(map(renderer.render, entries)):
+            yield chunk
+        if renderer.full:
+            return
+
+
+class PlaygroundProxies(Proxies):
+    def __init__(self, fabric: Fabric) -> None:
+        objects = fabric.objects
+        super().__init__(objects, Kubelets(objects, Path()), ServiceEndpoints(objects, random.Random()), bool)
+        self._fabric = fabric
+
+    async def _relay(
+        self, address: Address, method: str, target: str, headers: Mapping[str, str], body: bytes
+    ) -> Response:
+        path, _, query = target.partition("?")
+        url = HttpRequest("http", address.host, address.port, path, query)
+        if address.host not in self._fabric.hosts:  # a scripted pod
+            response = (await self._fabric.router("default").route(url, "")).responses[0]
+        else:
+            response = await self._fabric.deliver(
+                url.host, url.port, Request(url, method, headers, decode(body), API_ADDRESS)
+            )
+        if not response.status:
+            raise ServiceUnavailable(f"error trying to reach service: dial tcp {address}: connect: connection refused")
+        return Response(
+            response.status, encode(response.body), dict(response.headers).get("Content-Type", "text/plain")
+        )

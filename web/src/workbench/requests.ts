@@ -1,0 +1,2 @@
+/** What a command can ask of the page, with `Context.ask`. The signal fires when the command ends. */
+export const requests: Record<string, (params: never, abort: AbortSignal) => Promise<unknown>> = {};
