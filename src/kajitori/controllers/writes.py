@@ -116,7 +116,10 @@ class Writes:
         patch_type: PatchType = PatchType.MERGE,
         subresource: str | None = None,
     ) -> Object:
+        """Patch exactly this object: the server rejects the uid in a merge patch if another object has the name."""
         key = key_of(obj)
+        if isinstance(patch, dict) and (uid := obj["metadata"].get("uid")):
+            patch = {**patch, "metadata": {"uid": uid, **patch.get("metadata", {})}}
         patched = await self._count_in_flight(
             self._client.patch(
                 resource, key.name, patch, key.namespace or None, patch_type=patch_type, subresource=subresource

@@ -149,6 +149,7 @@ class DeploymentController(Controller):
         """Update the current set's revision, history and minReadySeconds, and the Deployment's revision."""
         annotations = revisions.annotations_for(deployment, new, revisions.next_revision(old))
         min_ready_s = deployment["spec"].get("minReadySeconds") or 0
+        is_unreported = _is_creation_unreported(deployment, new)
         if annotations != annotations_of(new) or (new["spec"].get("minReadySeconds") or 0) != min_ready_s:
             patch = {"metadata": {"annotations": annotations}, "spec": {"minReadySeconds": min_ready_s or None}}
             new = await self.writes.patch(REPLICA_SET, new, patch)
@@ -156,6 +157,8 @@ class DeploymentController(Controller):
         if statuses.deadline_s(deployment) is not None and condition_of(deployment, "Progressing") is None:
             message = f'Found new replica set "{name_of(new)}"'
             status = statuses.with_progressing(deployment, "True", statuses.FOUND, message, self.clock.now())
+        elif is_unreported:
+            status = self._status_after_creation(deployment, new)
         return self._with_revision(deployment, annotations[ANNOTATION_REVISION], status), new
 
     def _with_revision(self, deployment: Object, revision: str, status: Object) -> Object:
@@ -180,11 +183,13 @@ class DeploymentController(Controller):
                 new = await self._accept_changed_template(deployment, new)
             if replicas:
                 self._record_scaling(deployment, new, 0, replicas)
-        status = deployment.get("status") or {}
-        if statuses.deadline_s(deployment) is not None:
-            message = f'Created new replica set "{name_of(new)}"'
-            status = statuses.with_progressing(deployment, "True", statuses.CREATED, message, self.clock.now())
-        return self._with_revision(deployment, str(revision), status), new, old
+        return self._with_revision(deployment, str(revision), self._status_after_creation(deployment, new)), new, old
+
+    def _status_after_creation(self, deployment: Object, new: Object) -> Object:
+        if statuses.deadline_s(deployment) is None:
+            return deployment.get("status") or {}
+        message = f'Created new replica set "{name_of(new)}"'
+        return statuses.with_progressing(deployment, "True", statuses.CREATED, message, self.clock.now())
 
     async def _accept_changed_template(self, deployment: Object, new: Object) -> Object:
         """Otherwise the set would count as a hash collision, and so would each of its successors, without end."""
@@ -252,6 +257,13 @@ class DeploymentController(Controller):
             # Written through the main endpoint, a revision would increase the generation, as a user's annotation does.
             await self.writes.update(DEPLOYMENT, {**deployment, "status": status}, subresource="status")
         return statuses.check_again_s(deployment, status, now_s) if judge_progress else None
+
+
+def _is_creation_unreported(deployment: Object, new: Object) -> bool:
+    """Whether a fault came between the creation of the set and the status write that starts the progress deadline."""
+    reason = (condition_of(deployment, "Progressing") or {}).get("reason")
+    is_newer = 0 < revisions.revision_of(deployment) < revisions.revision_of(new)
+    return reason == statuses.FAILED_CREATE or (is_newer and reason != statuses.PAUSED)
 
 
 def _selector_of(deployment: Object) -> LabelSelector:

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kajitori.api.errors import Conflict, NotFound
+from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object, is_deleting, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.client.interface import WatchEventType
@@ -221,6 +221,3 @@ class GarbageCollector(Loop[Uid]):
             return await self.client.patch(node.resource, node.key.name, patch, node.key.namespace or None)
         except NotFound:
             return None
-        except Conflict:
-            self.queue.add(node.uid)
-            raise

@@ -49,7 +49,8 @@ class SnapshotContents(SnapshotLoop):
             return self._of_snapshots([key_of(obj)])
         if kind == SNAPSHOT_CLASS.kind:
             return self._find(_by_readiness, ["pending"])
-        return self._find(_by_volume, [data_name(obj)]) if kind == SNAPSHOT_CONTENT.kind else []
+        # The index is empty during the initial list.
+        return [key_of(obj), *self._find(_by_volume, [data_name(obj)])] if kind == SNAPSHOT_CONTENT.kind else []
 
     async def sync(self, obj: Object) -> float | None:
         if obj["spec"]["driver"] != local_path.PROVISIONER:

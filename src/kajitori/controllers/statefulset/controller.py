@@ -170,9 +170,9 @@ class StatefulSetController(Controller):
                     continue
                 owners = identity.claim_owners(statefulset, present, pod, condemned=name_of(pod) in condemned)
                 if owners != list(present["metadata"].get("ownerReferences") or ()):
-                    await self.writes.patch(
-                        PERSISTENT_VOLUME_CLAIM, present, {"metadata": {"ownerReferences": owners or None}}
-                    )
+                    version = present["metadata"]["resourceVersion"]
+                    metadata = {"resourceVersion": version, "ownerReferences": owners or None}
+                    await self.writes.patch(PERSISTENT_VOLUME_CLAIM, present, {"metadata": metadata})
                     is_updated = True
             if is_updated and name_of(pod) not in condemned:
                 message = f"Update Pod {name_of(pod)} in StatefulSet {name_of(statefulset)} successful"

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.errors import NotFound
+from kajitori.api.errors import Conflict, NotFound
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, uid_of
 from kajitori.api.objects.local_path import PROVISIONED_BY_ANNOTATION
@@ -109,7 +109,14 @@ class VolumeController(Controller):
             await self._fail(volume, "VolumeFailedRecycle", "No recycler plugin found for the volume!")
         return None
 
+    async def _check_unchanged(self, volume: Object) -> None:
+        """Raises Conflict if the cache is behind: the volume may have a new claim, whose data must not be erased."""
+        current = await self.client.get(PERSISTENT_VOLUME, name_of(volume))
+        if current["metadata"]["resourceVersion"] != volume["metadata"]["resourceVersion"]:
+            raise Conflict.modified("", PERSISTENT_VOLUME.plural, name_of(volume))
+
     async def _delete(self, volume: Object) -> float | None:
+        await self._check_unchanged(volume)
         try:
             await remove_directory(volume["spec"]["hostPath"]["path"])
         except OSError as error:
@@ -128,6 +135,7 @@ class VolumeController(Controller):
         if pod is None and wait_s > 0:
             return wait_s
         if pod is None:
+            await self._check_unchanged(volume)
             await self.writes.create(POD, recycler(volume))
         elif not is_deleting(pod) and is_terminal(pod):
             await self.writes.delete(POD, pod)
@@ -148,7 +156,9 @@ class VolumeController(Controller):
             await self._set_phase(volume, "Failed", message)
 
     async def _unbind(self, volume: Object) -> None:
-        patch = {"metadata": {"annotations": {ANNOTATION_BOUND_BY_CONTROLLER: None}}, "spec": {"claimRef": None}}
+        version = volume["metadata"]["resourceVersion"]
+        metadata = {"resourceVersion": version, "annotations": {ANNOTATION_BOUND_BY_CONTROLLER: None}}
+        patch = {"metadata": metadata, "spec": {"claimRef": None}}
         await self._set_phase(await self.writes.patch(PERSISTENT_VOLUME, volume, patch), "Available")
 
     async def _set_phase(self, volume: Object, phase: str, message: str = "") -> Object:

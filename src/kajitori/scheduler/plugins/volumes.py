@@ -146,7 +146,7 @@ def _provisionable(claim: Object, cluster: Cluster) -> Mask:
 
 
 async def _select(claim: Object, node: str, handle: Handle) -> None:
-    patch = {"metadata": {"annotations": {ANNOTATION_SELECTED_NODE: node}}}
+    patch = {"metadata": {"uid": uid_of(claim), "annotations": {ANNOTATION_SELECTED_NODE: node}}}
     async with handle.writes:
         await handle.client.patch(core.PERSISTENT_VOLUME_CLAIM, name_of(claim), patch, claim["metadata"]["namespace"])
 
