@@ -7,6 +7,7 @@ import orjson
 from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
+from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.kinds import Kinds
 from kajitori.testing.cluster import ControlPlane
 
@@ -99,3 +100,19 @@ def test_other_tasks_run_while_cached_objects_are_replayed(monkeypatch) -> None:
 
     asyncio.run(scenario())
     assert seen == ["ADDED s", "ADDED a", "DELETED c", "ADDED b", "ADDED d"]
+
+
+def test_failed_discovery_is_retried_with_backoff(loops) -> None:
+    reads = 0
+
+    async def raw(*_, **__):
+        nonlocal reads
+        reads += 1
+        return 503, {}, b""
+
+    async def scenario() -> None:
+        await loops.settle(1200)
+
+    loops.api.raw = raw
+    loops.run([DiscoveryController], scenario)
+    assert 10 < reads <= 80

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from kajitori.api.errors import Forbidden, Invalid
+from kajitori.api.errors import Invalid
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.api.kinds.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.kinds.snapshot_definitions import definitions
@@ -109,12 +109,12 @@ class World:
 
 
 @asynccontextmanager
-async def world_in(tmp_path, wrap=Judged):
+async def world_in(tmp_path):
     """The claim `data` has a file with the text `first`."""
     clock, top = VirtualClock(), tmp_path / "volumes"
     async with secured_server(tmp_path / "keys", clock) as secured:
         world = World(secured.server, clock, top)
-        manager = ControllerManager(wrap(world.client), clock, chosen(LOOPS), settings=Settings(volumes_dir=str(top)))
+        manager = ControllerManager(Judged(world.client), clock, chosen(LOOPS), settings=Settings(volumes_dir=str(top)))
         task = asyncio.create_task(manager.run())
         try:
             await world.add(NODE, "n1")
@@ -302,26 +302,6 @@ async def test_an_expansion_follows_a_lowered_request_only_after_the_node_has_gi
         assert await sizes_after({"spec": {"resources": {"requests": {"storage": size}}}}) == ({"storage": "20Ti"},) * 2
     failed = {"status": {"allocatedResourceStatuses": {"storage": "NodeResizeInfeasible"}}}
     assert await sizes_after(failed, "status") == ({"storage": "2Gi"},) * 2
-
-
-@pytest.mark.parametrize("kind", [SNAPSHOT_CONTENT, PERSISTENT_VOLUME], ids=["binder", "contents"])
-def test_a_rejected_write_is_retried_with_backoff(tmp_path, kind):
-    tries = []
-
-    class Rejecting(Judged):
-        async def create(self, resource, obj, *rest):
-            if resource is kind and name_of(obj).startswith("snap"):
-                tries.append(obj)
-                raise Forbidden("denied by a policy")
-            return await self._client.create(resource, obj, *rest)
-
-    async def main():
-        async with world_in(tmp_path, Rejecting) as world:
-            await world.snapshot("nightly")
-            await world.clock.advance(120)
-
-    asyncio.run(main())
-    assert 5 < len(tries) < 25
 
 
 def test_simulated_nodes_restore_and_delete_snapshots_without_data():

@@ -1,0 +1,56 @@
+"""The text of a search's progress and result. Pure."""
+
+from collections.abc import Callable, Iterator
+
+from kajitori.app.test_cluster.explore.points import FaultPoint, FaultType
+from kajitori.app.test_cluster.explore.search import Report, Result
+
+PROBLEMS_MAX = 12
+"""The differences that are shown for one run."""
+_FAULTS = {
+    FaultType.KILL: "The operator was killed after `{}`, and restarted.",
+    FaultType.REJECT: "The operator's `{}` was rejected.",
+    FaultType.LOSE: "The response to the operator's `{}` was lost.",
+    FaultType.MISS: "The operator saw no changes from the test's `{}` until after its next step.",
+}
+
+
+def format_progress(report: Report) -> str:
+    result = report.results[-1]
+    verdict = "passed" if result.reached else "not reached"
+    return f"[{len(report.results)}/{report.planned}] {result.point} {'FAILED' if result.problems else verdict}"
+
+
+def format_summary(report: Report) -> str:
+    failed = len(report.failed)
+    unreached = len(report.unreached)
+    passed = len(report.results) - failed - unreached
+    summary = f"Fault points: {passed} passed, {failed} failed, {unreached} not reached"
+    if skipped := report.total - report.planned:
+        summary += f", {skipped} not tried (raise the limit of {report.planned} runs)"
+    return summary
+
+
+def format_report(report: Report, command_for: Callable[[FaultPoint], str] | None = None) -> str:
+    """`command_for` returns the command that repeats one run. The programs' output is shown only for such a run."""
+    lines: list[str] = []
+    for result in report.failed:
+        lines += _describe_failure(result)
+        if command_for is not None:
+            lines.append(f"  Repeat: {command_for(result.point)}")
+        if report.total == 1 and result.output:
+            lines.append(result.output)
+        lines.append("")
+    lines += [f"NOT REACHED {result.point}" for result in report.unreached]
+    return "\n".join([*lines, format_summary(report)])
+
+
+def _describe_failure(result: Result) -> Iterator[str]:
+    yield f"FAILED {result.point}"
+    if result.reached is None:
+        yield "  The run failed although the fault was not injected, so the test or the operator is flaky."
+    else:
+        yield f"  {_FAULTS[result.point.fault].format(result.reached)}"
+    yield from (f"    {problem}" for problem in result.problems[:PROBLEMS_MAX])
+    if len(result.problems) > PROBLEMS_MAX:
+        yield f"    and {len(result.problems) - PROBLEMS_MAX} more differences"

@@ -1,0 +1,186 @@
+"""Compares the objects of two runs, apart from what differs by chance. Pure."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import orjson
+
+from kajitori.api.difference import difference
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.redaction import HIDDEN, redacted
+
+VALUE_MAX = 200
+"""The characters of a value that are shown."""
+_UID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?")
+_BOOKKEEPING = frozenset(("resourceVersion", "managedFields", "generation", "observedGeneration"))
+_UNORDERED = frozenset(("conditions", "finalizers", "ownerReferences", "endpoints", "addresses"))
+_OPTIONAL_MAPS = ("labels", "annotations")
+
+
+class Key(NamedTuple):
+    """Objects with generated or random names share a key."""
+
+    kind: str
+    namespace: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
+
+
+class IgnoreRule:
+    """`KIND[/NAME][:FIELD]`, where `*` stands for any text. A field includes everything below it."""
+
+    def __init__(self, text: str) -> None:
+        """Raises ValueError."""
+        found = re.fullmatch(r"([A-Za-z0-9*]+)(?:/([^:/\s]+))?(?::(\S+))?", text)
+        if found is None:
+            raise ValueError(f"cannot ignore {text!r}: write KIND[/NAME][:FIELD], such as ConfigMap/web:data.count")
+        self._object = re.compile(_translate_glob(f"{found[1]}/{found[2] or '*'}"), re.IGNORECASE)
+        self._field = re.compile(_translate_glob(found[3] or "*") + r"([.\[].*)?")
+
+    def matches(self, key: Key, path: str = "") -> bool:
+        return bool(self._object.fullmatch(f"{key.kind}/{key.name}") and self._field.fullmatch(path))
+
+
+def _translate_glob(pattern: str) -> str:
+    return ".*".join(map(re.escape, pattern.split("*")))
+
+
+class ExpectedState:
+    """The objects of two runs without faults. What differs between those two is not compared."""
+
+    def __init__(self, first: Sequence[Object], second: Sequence[Object], ignore: Sequence[IgnoreRule] = ()) -> None:
+        self._ignore = ignore
+        self._examples = (first, second)
+        one, other = _normalize(first), _normalize(second)
+        self._stable = {*map(_key_of, one)} & {*map(_key_of, other)}
+        self._stable_namespaces = {key.namespace for key in self._stable}
+        self._stable_names = {(obj["kind"], name_of(obj)) for obj in one} & {
+            (obj["kind"], name_of(obj)) for obj in other
+        }
+        self._random_kinds = {obj["kind"] for obj in (*one, *other) if _key_of(obj) not in self._stable}
+        self._expected = self._group(one)
+        self._repeated = self._group(other)
+        self._varying: dict[Key, list[Object]] = {}
+        for key, objects in self._expected.items():
+            pairs = self._pair(key, objects, self._repeated.get(key, []))
+            self._varying[key] = [change for pair in pairs for change in difference(*pair)]
+
+    def compare(self, objects: Sequence[Object]) -> list[str]:
+        """One line for each difference, without the values of Secrets."""
+        if objects in self._examples:
+            return []
+        actual = self._group(_normalize(objects))
+        return [line for key in sorted({*self._expected, *actual}) for line in self._describe(key, actual.get(key, []))]
+
+    def _group(self, objects: Iterable[Object]) -> dict[Key, list[Object]]:
+        groups = defaultdict(list)
+        for obj in objects:
+            key = _key_of(obj)
+            if not any(rule.matches(key) for rule in self._ignore):
+                groups[self._mask_random_names(key)].append(obj)
+        return groups
+
+    def _mask_random_names(self, key: Key) -> Key:
+        if key in self._stable or key.kind not in self._random_kinds:
+            return key
+        namespace = key.namespace if not key.namespace or key.namespace in self._stable_namespaces else "*"
+        return Key(key.kind, namespace, key.name if (key.kind, key.name) in self._stable_names else "*")
+
+    def _describe(self, key: Key, actual: list[Object]) -> Iterator[str]:
+        expected = self._expected.get(key, [])
+        fewest, most = sorted((len(expected), len(self._repeated.get(key, []))))
+        if len(actual) < fewest:
+            yield f"missing: {key}" + (f" ({len(actual)} instead of {fewest})" if fewest > 1 else "")
+        elif len(actual) > most:
+            yield f"duplicate: {key} ({len(actual)} instead of {most})" if most else f"leaked: {key}"
+        for old, new in self._pair(key, expected, actual):
+            if paths := self._changed_paths(key, old, new):
+                shown = {change["path"]: change for change in difference(redacted(old), redacted(new, old))}
+                yield from (f"changed: {key}: {path} {_format_change(shown.get(path))}" for path in paths)
+
+    def _pair(self, key: Key, expected: list[Object], actual: list[Object]) -> Iterator[tuple[Object, Object]]:
+        """Pairs each object that has no equal with the most similar one."""
+        candidates = list(actual)
+        unequal = []
+        for old in expected:
+            if old in candidates:
+                candidates.remove(old)
+            else:
+                unequal.append(old)
+        for old in unequal[: len(candidates)]:
+            distances = [len(self._changed_paths(key, old, new)) for new in candidates]
+            yield old, candidates.pop(distances.index(min(distances)))
+
+    def _changed_paths(self, key: Key, old: Object, new: Object) -> list[str]:
+        varying = self._varying.get(key, ())
+        paths = [
+            change["path"] for change in difference(old, new) if not any(_covers(each, change) for each in varying)
+        ]
+        return [path for path in paths if not any(rule.matches(_key_of(new), path) for rule in self._ignore)]
+
+
+def _covers(variation: Object, change: Object) -> bool:
+    """A field whose value varies, such as a password, must still exist if both runs without faults have it."""
+    parent = variation["path"]
+    if change["path"] == parent:
+        return "new" in change or "new" not in variation
+    return bool(change["path"].startswith((f"{parent}.", f"{parent}[")))
+
+
+def _format_change(change: Object | None) -> str:
+    if change is None:
+        return f"is {HIDDEN}"
+    old, new = (orjson.dumps(change[side]).decode() if side in change else "absent" for side in ("old", "new"))
+    return f"is {_truncate(new)}, expected {_truncate(old)}"
+
+
+def _truncate(text: str) -> str:
+    return text if len(text) <= VALUE_MAX else f"{text[:VALUE_MAX]}..."
+
+
+def _key_of(obj: Object) -> Key:
+    return Key(obj["kind"], namespace_of(obj), name_of(obj))
+
+
+def _normalize(objects: Sequence[Object]) -> list[Object]:
+    """Replaces times, uids and generated names wherever they occur. A reference to a deleted object stays different
+    from one to its successor of the same name."""
+    uids = {uid_of(obj) for obj in objects}
+    text = _TIME.sub("<time>", orjson.dumps(objects).decode())
+    if names := _generated_names(objects):
+        pattern = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
+        text = re.sub(pattern, lambda found: names[found[0]], text)
+    text = _UID.sub(lambda found: "<uid>" if found[0] in uids else "<unknown uid>", text)
+    return [_normalize_object(obj) for obj in orjson.loads(text)]
+
+
+def _generated_names(objects: Iterable[Object]) -> Mapping[str, str]:
+    """The pods of a StatefulSet have a `generateName`, but no random suffix."""
+    names = [name_of(obj) for obj in objects if obj["metadata"].get("generateName")]
+    return {name: f"{name[:-5]}*" for name in names if re.search(r"[b-z2-9]{5}$", name)}
+
+
+def _normalize_object(obj: Object) -> Object:
+    result: Object = _drop_bookkeeping(obj)
+    for name in _OPTIONAL_MAPS:  # so that a difference names the entry
+        result["metadata"].setdefault(name, {})
+    if isinstance(status := obj.get("status"), dict) and "observedGeneration" in status:
+        is_current = status["observedGeneration"] == obj["metadata"].get("generation")
+        result["status"]["observedGeneration"] = "<current>" if is_current else "<outdated>"
+    return result
+
+
+def _drop_bookkeeping(value: Any, field: str = "") -> Any:
+    if isinstance(value, dict) and field != "data":
+        return {name: _drop_bookkeeping(item, name) for name, item in value.items() if name not in _BOOKKEEPING}
+    if not isinstance(value, list):
+        return value
+    items = [_drop_bookkeeping(item) for item in value]
+    if field in _UNORDERED:
+        items.sort(key=lambda item: orjson.dumps(item, option=orjson.OPT_SORT_KEYS))
+    return items

@@ -1,0 +1,460 @@
+# A scenario runs `controllers` through `steps` of 30 virtual seconds. The objects are compared after each step.
+#
+#   KIND [NAMESPACE/]NAME: {...}   creates the object from `defaults`, or patches it, with its status; NAME may have *
+#   KIND NAME: delete [POLICY]     deletes it; [delete, {...}] recreates it
+#   bystander KIND NAME: {...}     must never be deleted, nor change after this step; needed for each kind that is deleted
+#   wait: SECONDS
+#
+# Values may contain $now, $uid(KIND NAME) and $name(KIND NAME). Pods reach `phase` (Running) and stop by themselves.
+# `discovery` lists the kinds to discover, `gates` the feature gates, and `ignore` the fields that may differ.
+fragments:
+  - &labels {app: web}
+  - &containers [{name: c, image: "web:1"}]
+  - &template {metadata: {labels: *labels}, spec: {containers: *containers}}
+  - &workload {spec: {selector: {matchLabels: *labels}, template: *template}}
+  - &new-image {spec: {template: {spec: {containers: [{name: c, image: "web:2"}]}}}}
+  - &job {spec: {template: {spec: {containers: *containers, restartPolicy: Never}}}}
+  - &claim {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+  - &uses-data
+    containers: [{name: c, image: "web:1", volumeMounts: [{name: v, mountPath: /v}]}]
+    volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]
+  - &devices {devices: {requests: [{name: gpu, exactly: {deviceClassName: gpu}}]}}
+  - &succeeded {status: {phase: Succeeded}}
+  - &complete {status: {completionTime: $now, conditions: [{type: Complete, status: "True", lastTransitionTime: $now}]}}
+  # An earlier owner of the same name.
+  - &former {apiVersion: apps/v1, name: web, uid: former, controller: true}
+  - &local-path {provisioner: kajitori.io/local-path, allowVolumeExpansion: true}
+  - &copied {metadata: {annotations: {kajitori.io/local-path-new: null}}}
+
+defaults:
+  Pod: *template
+  ReplicaSet: *workload
+  Deployment: *workload
+  DaemonSet: *workload
+  StatefulSet: *workload
+  Job: *job
+  ControllerRevision: {metadata: {labels: *labels}, revision: 1, data: {spec: {}}}
+  Service: {spec: {ports: [{port: 8080}], clusterIP: 10.96.0.9, clusterIPs: [10.96.0.9], ipFamilies: [IPv4], ipFamilyPolicy: SingleStack}}
+  EndpointSlice: {metadata: {labels: {kubernetes.io/service-name: web}}, addressType: IPv4, endpoints: []}
+  Node:
+    status:
+      conditions: [{type: Ready, status: "True", lastHeartbeatTime: $now, lastTransitionTime: $now}]
+      addresses: [{type: InternalIP, address: 192.0.2.1}]
+      allocatable: {cpu: "4", memory: 8Gi, pods: "110"}
+  PersistentVolumeClaim: {spec: *claim}
+  PersistentVolume: {spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: /data}}}
+  ResourceClaim: {spec: *devices}
+  CertificateSigningRequest: {spec: {signerName: example.com/signer, usages: [client auth]}}
+
+scenarios:
+  replicaset:
+    controllers: [ReplicaSetController]
+    steps:
+      - bystander Pod kube-public/web: {}
+        bystander Pod of-former: {metadata: {ownerReferences: [{<<: *former, kind: ReplicaSet}]}}
+        Pod adopted: {}
+      - ReplicaSet web: {spec: {replicas: 2}}
+      - Pod adopted: {metadata: {labels: {app: released}}}
+      - ReplicaSet web: {spec: {replicas: 1}}
+
+  replicationcontroller:
+    controllers: [ReplicationControllerController]
+    steps:
+      - bystander Pod kube-public/web: {}
+        ReplicationController web: {spec: {template: *template}}
+      - ReplicationController web: {spec: {replicas: 0}}
+
+  deployment:
+    controllers: [DeploymentController]
+    steps:
+      - bystander ReplicaSet kube-public/web: {}
+        bystander ReplicaSet of-former: {metadata: {labels: *labels, ownerReferences: [{<<: *former, kind: Deployment}]}}
+        ReplicaSet adopted:
+          metadata: {labels: *labels}
+          status: &available {replicas: 1, readyReplicas: 1, availableReplicas: 1, observedGeneration: 1}
+      - Deployment web: {spec: {revisionHistoryLimit: 0}}
+      - Deployment web: *new-image
+      - ReplicaSet web-*: {status: *available}
+      - ReplicaSet adopted: {status: {replicas: 0, readyReplicas: 0, availableReplicas: 0, observedGeneration: 2}}
+      - Deployment web: {spec: {paused: true, replicas: 2}}
+
+  daemonset:
+    controllers: [DaemonSetController]
+    steps:
+      - Node n1: {}
+        bystander Pod kube-public/web: {}
+        bystander Pod of-former: {metadata: {ownerReferences: [{<<: *former, kind: DaemonSet}]}}
+        bystander ControllerRevision of-former: {metadata: {ownerReferences: [{<<: *former, kind: DaemonSet}]}}
+      - DaemonSet web: {spec: {revisionHistoryLimit: 0}}
+      - DaemonSet web: *new-image
+      - Node n1: delete
+
+  statefulset:
+    controllers: [StatefulSetController]
+    steps:
+      - bystander Pod kube-public/web-0: {}
+        bystander Pod web-1: {metadata: {ownerReferences: [{<<: *former, kind: StatefulSet}]}}
+        bystander PersistentVolumeClaim data-web-other-0: {metadata: {labels: *labels}}
+        bystander ControllerRevision of-former: {metadata: {ownerReferences: [{<<: *former, kind: StatefulSet}]}}
+      - StatefulSet web:
+          spec:
+            revisionHistoryLimit: 0
+            volumeClaimTemplates: [{metadata: {name: data}, spec: *claim}]
+            persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: Delete}
+      - StatefulSet web: *new-image
+      - StatefulSet web: {spec: {replicas: 0}}
+
+  job:
+    controllers: [JobController]
+    steps:
+      - Job web: {}
+      - Pod web-*: {status: {phase: Failed}}
+      - Pod web-*: *succeeded
+
+  job-stopped:
+    controllers: [JobController]
+    steps:
+      - bystander Pod of-former: {metadata: {ownerReferences: [{<<: *former, apiVersion: batch/v1, kind: Job}]}}
+        Job web: {spec: {completionMode: Indexed, completions: 1}}
+      - Job web: {spec: {suspend: true}}
+      - Job web: {spec: {suspend: false}}
+      - Job web: {spec: {activeDeadlineSeconds: 1}}
+
+  job-cleanup:
+    controllers: [OrphanedJobPodController, TtlAfterFinishedController]
+    steps:
+      - Job done: {<<: *complete, spec: {ttlSecondsAfterFinished: 40}}
+        Job web: {<<: *complete, spec: {ttlSecondsAfterFinished: 40}}
+        Pod orphan: {metadata: {finalizers: [batch.kubernetes.io/job-tracking, example.com/other]}}
+      - bystander Job web: [delete, {spec: {ttlSecondsAfterFinished: 0}}]
+
+  cronjob:
+    controllers: [CronJobController]
+    steps:
+      - bystander Job of-former: {<<: *complete, metadata: {ownerReferences: [{<<: *former, apiVersion: batch/v1, kind: CronJob}]}}
+        CronJob web: {spec: {schedule: "*/2 * * * *", concurrencyPolicy: Replace, successfulJobsHistoryLimit: 0, jobTemplate: *job}}
+        wait: 120
+      - wait: 90
+      - Job web-*: *complete
+
+  autoscaler:
+    controllers: [HorizontalPodAutoscalerController]
+    discovery: [Deployment, HorizontalPodAutoscaler]
+    attempts: 5  # in each reconciliation, after a conflict
+    # As upstream, these are written only together with a resize while there are no metrics.
+    ignore: ["*:status.lastScaleTime", "*:status.desiredReplicas"]
+    steps:
+      - bystander Deployment kube-public/web: {}
+        Deployment web: {}
+      - HorizontalPodAutoscaler web: {spec: {minReplicas: 2, maxReplicas: 3, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}
+        wait: 30
+
+  disruption:
+    controllers: [DisruptionController, StaleDisruptionController]
+    steps:
+      - Pod web: {}
+        PodDisruptionBudget web: {spec: {minAvailable: 1, selector: {matchLabels: *labels}}}
+      - Pod web: {status: {conditions: [{type: DisruptionTarget, status: "True", lastTransitionTime: $now}]}}
+        wait: 120
+
+  endpoints:
+    controllers: [EndpointsController, EndpointSliceController]
+    ignore: ["*:metadata.annotations*last-change-trigger-time*"]  # for a latency metric; upstream's retries omit it too
+    steps:
+      - Node n1: {}
+        bystander Endpoints kube-public/web: {}
+        bystander EndpointSlice by-hand: {}
+        Service web: {spec: {selector: *labels}}
+      - Pod web: {status: {phase: Pending, podIP: 10.244.0.5, podIPs: [{ip: 10.244.0.5}]}}
+      - Service web: [delete, {spec: {selector: *labels, ports: [{port: 9090}]}}]
+      - Service web: delete
+
+  mirroring:
+    controllers: [EndpointSliceMirroringController]
+    steps:
+      - bystander EndpointSlice by-hand: {}
+        Service web: {}
+      - Endpoints web: {subsets: [{addresses: [{ip: 192.0.2.1}], ports: [{port: 80}]}]}
+      - Endpoints web: {subsets: [{addresses: [{ip: 192.0.2.2}], ports: [{port: 80, protocol: TCP}]}]}
+      - Endpoints web: delete
+
+  load-balancer:
+    controllers: [LoadBalancerController]
+    steps:
+      - bystander Service classed: {spec: {type: LoadBalancer, loadBalancerClass: example.com/other}}
+      - Node n1: {}
+        Service web: {spec: {type: LoadBalancer}}
+      - Service same-port: {spec: {type: LoadBalancer}}
+      - Service web: delete
+
+  service-cidr:
+    controllers: [ServiceCidrController]
+    steps:
+      - ServiceCIDR more: {spec: {cidrs: [10.97.0.0/24]}}
+      - ServiceCIDR more: delete
+
+  garbage:
+    controllers: [GarbageCollector]
+    discovery: [ConfigMap, Secret]
+    steps:
+      - ConfigMap a: {}
+        ConfigMap b: {}
+        ConfigMap c: {}
+        Secret of-a: {metadata: {ownerReferences: [&a {apiVersion: v1, kind: ConfigMap, name: a, uid: $uid(ConfigMap a)}]}}
+        Secret of-b: {metadata: {ownerReferences: [{<<: *a, name: b, uid: $uid(ConfigMap b), blockOwnerDeletion: true}]}}
+        Secret shared: {metadata: {ownerReferences: [*a, {<<: *a, name: c, uid: $uid(ConfigMap c)}]}}
+        bystander Secret kube-public/of-a: {}
+      - bystander ConfigMap a: [delete, {}]
+        bystander Secret of-new-a: {metadata: {ownerReferences: [*a]}}
+      - ConfigMap b: delete Foreground
+      - ConfigMap c: delete Orphan
+        bystander Secret shared: {}
+
+  namespace:
+    controllers: [NamespaceController, RootCAPublisher, ServiceAccountController]
+    discovery: [ConfigMap, ServiceAccount]
+    settings: {root_ca_pem: PEM}
+    steps:
+      - Namespace team: {}
+        Pod team/web: {}
+        bystander Pod web: {}
+        bystander ConfigMap web: {}
+        bystander ServiceAccount web: {}
+      - ConfigMap kube-root-ca.crt: {data: {ca.crt: edited}}
+        Namespace team: delete
+      - Namespace team: {}
+        bystander Pod team/web: {}
+
+  new-nodes:
+    controllers: [NodeIpamController, NodeRoleController, NodeTtlController]
+    settings: {control_plane_nodes: [n1]}
+    steps:
+      - Node n1: {}
+      - Node n2: {}
+
+  node-failure:
+    controllers: [NodeLifecycleController]
+    settings: {node_grace_s: 70}
+    steps:
+      - Node n1: {}
+        Node n2: {}
+        Pod web: {}
+        bystander Pod elsewhere: {spec: {nodeName: n2}}
+      - &heartbeat {Node n2: &ready {status: {conditions: [{type: Ready, status: "True", lastHeartbeatTime: $now}]}}}
+      - *heartbeat
+      - {<<: *heartbeat, Node n1: *ready}
+
+  taint-eviction:
+    controllers: [TaintEvictionController]
+    steps:
+      - Node n1: {}
+        Pod web: {}
+        Pod moved: {spec: {tolerations: [{operator: Exists, effect: NoExecute, tolerationSeconds: 40}]}}
+        bystander Pod tolerant: {spec: {tolerations: [{operator: Exists}]}}
+      - Node n1: {spec: {taints: [{key: broken, effect: NoExecute}]}}
+      - bystander Pod moved: [delete, {spec: {nodeName: n2}}]
+
+  pod-garbage:
+    controllers: [PodGarbageCollector]
+    settings: {terminated_pods_max: 1}
+    steps:
+      - Node n1: {}
+        Node n2: {}
+        Node n3: {}
+        Pod lost: {spec: {nodeName: n2}}
+        bystander Pod on-recreated-node: {spec: {nodeName: n3}}
+      - Node n2: delete
+        Node n3: [delete, {}]
+        wait: 120
+      - Pod older: *succeeded
+      - bystander Pod newer: *succeeded
+
+  volume-binding:
+    controllers: [ClaimBinder, VolumeController, ClaimProtection, VolumeProtection]
+    steps:
+      - PersistentVolume disk: {}
+        bystander PersistentVolume reserved: {spec: {claimRef: {namespace: kube-public, name: data}}}
+        bystander PersistentVolume of-former: {spec: {claimRef: {namespace: default, name: data, uid: former}}}
+      - PersistentVolumeClaim data: {}
+      - PersistentVolumeClaim data: delete
+      - PersistentVolume disk: delete
+
+  volume-recycling:
+    controllers: [VolumeController]
+    phase: Succeeded
+    steps:
+      - bystander Pod kube-public/recycler-for-disk: *succeeded
+        PersistentVolume disk: {spec: {persistentVolumeReclaimPolicy: Recycle, claimRef: {namespace: default, name: data, uid: former}}}
+
+  volume-scheduling:
+    controllers: [Scheduler, ClaimBinder]
+    phase: Pending
+    steps:
+      - Node n1: {}
+        StorageClass late: {provisioner: example.com/disk, volumeBindingMode: WaitForFirstConsumer}
+        bystander PersistentVolume a-former: {spec: {storageClassName: late, claimRef: {namespace: default, name: data, uid: former}}}
+        PersistentVolume disk: {spec: {storageClassName: late}, status: {phase: Available}}
+        PersistentVolumeClaim data: {spec: {storageClassName: late}}
+        PersistentVolumeClaim new: {spec: {storageClassName: late}}
+      - Pod web: {spec: *uses-data}
+      - Pod second: {spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: new}}]}}
+        wait: 30
+        PersistentVolume provisioned:
+          spec: {storageClassName: late, claimRef: {namespace: default, name: new, uid: $uid(PersistentVolumeClaim new)}}
+
+  local-path:
+    controllers: [LocalPathProvisioner]
+    discovery: &storage [Node, StorageClass, PersistentVolume, PersistentVolumeClaim, VolumeSnapshot, VolumeSnapshotContent, VolumeSnapshotClass]
+    steps:
+      - Node n1: {}
+        StorageClass local: *local-path
+        PersistentVolumeClaim data: {spec: {storageClassName: local}}
+        bystander PersistentVolume foreign: {spec: {persistentVolumeReclaimPolicy: Delete}, status: {phase: Released}}
+      - PersistentVolumeClaim data:
+          spec: {volumeName: $name(PersistentVolume pvc-*), resources: {requests: {storage: 2Gi}}}
+          status: {phase: Bound, capacity: {storage: 1Gi}}
+      - PersistentVolumeClaim data: delete
+        PersistentVolume pvc-*: {status: {phase: Released}}
+      - Node n1: delete
+
+  snapshots:
+    controllers: [LocalPathProvisioner, SnapshotBinder, SnapshotContents]
+    discovery: *storage
+    ignore: ["VolumeSnapshotContent:status.creationTime"]  # a time, as a number
+    steps:
+      - Node n1: {}
+        StorageClass local: *local-path
+        PersistentVolumeClaim data: {spec: {storageClassName: local}}
+        bystander VolumeSnapshotContent of-former:
+          spec:
+            driver: kajitori.io/local-path
+            deletionPolicy: Delete
+            source: {snapshotHandle: snapshot-former}
+            volumeSnapshotRef: {namespace: default, name: recreated, uid: former}
+      - PersistentVolumeClaim data: {spec: {volumeName: $name(PersistentVolume pvc-*)}}
+        bystander PersistentVolume pvc-*: *copied
+        VolumeSnapshot first: {spec: {source: {persistentVolumeClaimName: data}}}
+        VolumeSnapshot recreated: {spec: {source: {volumeSnapshotContentName: of-former}}}
+      - PersistentVolume snapshot-*: *copied
+      - VolumeSnapshot first: delete
+        VolumeSnapshot recreated: delete
+
+  attachment:
+    controllers: [AttachDetachController]
+    steps:
+      - Node n1: {metadata: {annotations: {volumes.kubernetes.io/controller-managed-attach-detach: "true"}}}
+        PersistentVolumeClaim data: {spec: {volumeName: disk}, status: {phase: Bound}}
+        PersistentVolume disk:
+          spec:
+            hostPath: null
+            csi: {driver: disk.example.com, volumeHandle: "1"}
+            claimRef: {namespace: default, name: data, uid: $uid(PersistentVolumeClaim data)}
+        bystander VolumeAttachment other: {spec: {attacher: disk.example.com, nodeName: n1, source: {persistentVolumeName: other}}}
+        Pod web: {spec: *uses-data}
+      - VolumeAttachment csi-*: {status: {attached: true}}
+      - Pod web: delete
+
+  ephemeral-volume:
+    controllers: [EphemeralVolumeController]
+    steps:
+      - bystander PersistentVolumeClaim taken-v: {}
+      - Pod web: &ephemeral {spec: {volumes: [{name: v, ephemeral: {volumeClaimTemplate: {spec: *claim}}}]}}
+        Pod taken: *ephemeral
+
+  attributes-class:
+    controllers: [AttributesProtection]
+    steps:
+      - VolumeAttributesClass gold: {driverName: disk.example.com, parameters: {iops: "1"}}
+        PersistentVolumeClaim data: {spec: {volumeAttributesClassName: gold}}
+      - VolumeAttributesClass gold: delete
+      - PersistentVolumeClaim data: delete
+
+  resource-claims:
+    controllers: [PodClaimController, ClaimReleaseController]
+    steps:
+      - ResourceClaimTemplate gpu: {spec: {spec: *devices}}
+        bystander ResourceClaim by-hand: {}
+        Pod web: {spec: {resourceClaims: [{name: gpu, resourceClaimTemplateName: gpu}]}}
+      - ResourceClaim web-*:
+          metadata: {finalizers: [resource.kubernetes.io/delete-protection]}
+          status: &allocated
+            allocation: {devices: {results: [{request: gpu, driver: gpu.example.com, pool: n1, device: a}]}}
+            reservedFor: [{resource: pods, name: web, uid: $uid(Pod web)}]
+      - Pod web: *succeeded
+
+  device-taints:
+    controllers: [DeviceTaintEvictionController]
+    steps:
+      - Pod web: &uses-gpu {spec: {resourceClaims: [{name: gpu, resourceClaimName: gpu}]}}
+        bystander Pod kube-public/web: *uses-gpu
+        ResourceClaim gpu: {status: *allocated}
+      - ResourceSlice n1:
+          spec:
+            driver: gpu.example.com
+            nodeName: n1
+            pool: {name: n1, generation: 1, resourceSliceCount: 1}
+            devices: [{name: a, taints: [{key: hot, effect: NoExecute}]}]
+      - bystander Pod web: {}
+
+  pod-group:
+    controllers: [PodGroupProtection]
+    gates: [GenericWorkload]
+    steps:
+      - PodGroup web: {spec: {schedulingPolicy: {basic: {}}}}
+        Pod web: {spec: {schedulingGroup: {podGroupName: web}}}
+      - PodGroup web: delete
+      - Pod web: *succeeded
+
+  bootstrap-tokens:
+    controllers: [BootstrapSigner, BootstrapTokenCleaner]
+    steps:
+      - ConfigMap kube-public/cluster-info: {data: {kubeconfig: text}}
+        Secret kube-system/bootstrap-token-abcdef: &token
+          type: bootstrap.kubernetes.io/token
+          stringData: {token-id: abcdef, token-secret: 0123456789abcdef, usage-bootstrap-signing: "true", expiration: "2027-01-15T08:00:40Z"}
+        bystander Secret bootstrap-token-abcdef: *token
+        bystander Secret kube-system/opaque: {<<: *token, type: Opaque}
+      - {}
+
+  legacy-tokens:
+    controllers: [LegacyTokenCleaner]
+    settings: {unused_token_s: 10}
+    steps:
+      - ServiceAccount bot: {secrets: [{name: unused}, {name: invalid}, {name: mounted}, {name: of-former}]}
+        Secret unused: &legacy {type: kubernetes.io/service-account-token, metadata: {annotations: &bot {kubernetes.io/service-account.name: bot}}}
+        Secret invalid: {<<: *legacy, metadata: {annotations: *bot, labels: {kubernetes.io/legacy-token-invalid-since: "2020-01-01"}}}
+        bystander Secret by-hand: *legacy
+        bystander Secret mounted: *legacy
+        bystander Secret of-former: {<<: *legacy, metadata: {annotations: {<<: *bot, kubernetes.io/service-account.uid: former}}}
+        Pod web: {spec: {volumes: [{name: v, secret: {secretName: mounted}}]}}
+      - ConfigMap kube-system/kube-apiserver-legacy-service-account-token-tracking: {data: {since: "2020-01-01"}}
+
+  certificate-requests:
+    controllers: [SigningRequestCleaner, PodRequestCleaner]
+    gates: [PodCertificateRequest]
+    steps:
+      - CertificateSigningRequest denied: &denied {status: {conditions: [{type: Denied, status: "True", lastUpdateTime: $now}]}}
+        CertificateSigningRequest recreated: *denied
+        wait: 2700
+        PodCertificateRequest old: {spec: {}}
+        PodCertificateRequest recreated: {spec: {}}
+      - wait: 860
+        bystander CertificateSigningRequest recreated: [delete, {}]
+        bystander PodCertificateRequest recreated: [delete, {spec: {}}]
+
+  trust-bundle:
+    controllers: [ServingBundlePublisher]
+    gates: [ClusterTrustBundle]
+    settings: {root_ca_pem: PEM}
+    steps:
+      - bystander ClusterTrustBundle example.com:signer:old: {spec: {signerName: example.com/signer, trustBundle: old}}
+        ClusterTrustBundle kubernetes.io:kube-apiserver-serving:old: {spec: {signerName: kubernetes.io/kube-apiserver-serving, trustBundle: old}}
+      - ClusterTrustBundle kubernetes.io:*: {spec: {trustBundle: edited}}
+
+  storage-migration:
+    controllers: [StorageVersionMigrator]
+    gates: [StorageVersionMigrator]
+    discovery: [Secret, StorageVersionMigration]
+    steps:
+      - Secret web: {}
+        StorageVersionMigration secrets: {spec: {resource: {group: "", resource: secrets}}}
