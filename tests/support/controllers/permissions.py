@@ -20,7 +20,7 @@ VERBS["delete_collection"] = "deletecollection"
 @cache
 def roles() -> RbacAuthorizer:
     objects = FakeObjects()
-    for resource, obj in policy():
+    for resource, obj in policy(pod_groups=True):
         objects.put(resource, obj)
     return RbacAuthorizer(objects)
 
