@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.cluster.backup import volumes
 from kajitori.cluster.host import bundled_programs, service_unit
 from kajitori.cluster.sandbox.network import redirect
 from kajitori.images import archive_input, buildkit
@@ -59,7 +58,6 @@ OPERATIONS = [
     Operation(
         lambda path: bundled_programs._version(path / "bin/envoy"), OSError, "envoy", {"envoy": "echo version: v1.2.3"}
     ),
-    Operation(volumes._is_mounted, CommandError, "losetup"),
 ]
 
 

@@ -45,7 +45,7 @@ class Operation:
     `accepted` the failures that are none, such as `tar exit 1`."""
 
     act: Callable[[Path], Any]
-    error: type[Exception]
+    error: type[Exception] | tuple[type[Exception], ...]
     programs: str
     bodies: Mapping[str, str] = field(default_factory=dict)
     accepted: tuple[str, ...] = ()

@@ -3,8 +3,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.errors import Forbidden
+from kajitori.api.errors import Forbidden, Invalid
 from kajitori.api.kinds import apps, core
+from kajitori.apiserver.admission.plugin_settings import PodSecuritySettings
 from kajitori.apiserver.admission.pod_security import PodSecurity, label_errors, policy_of
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, RESTRICTED, violations
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
@@ -26,11 +27,6 @@ def one(level: str, **spec: Any) -> str:
     return ", ".join(map(str, violations(level, {}, {**GOOD, **spec})))
 
 
-def container(**context: Any) -> list[dict[str, Any]]:
-    good = GOOD["containers"][0]["securityContext"]
-    return [{"name": "c", "securityContext": {**good, **context}}]
-
-
 def test_a_plain_pod_is_baseline_but_not_restricted() -> None:
     plain: dict[str, Any] = {"containers": [{"name": "c"}]}
     assert violations(BASELINE, {}, plain) == []
@@ -42,42 +38,6 @@ def test_a_plain_pod_is_baseline_but_not_restricted() -> None:
         '"Localhost")'
     )
     assert violations(RESTRICTED, {}, GOOD) == []
-
-
-@pytest.mark.parametrize(
-    ("spec", "text"),
-    [
-        ({"hostNetwork": True, "hostPID": True}, "host namespaces (hostNetwork=true, hostPID=true)"),
-        (
-            {"containers": container(privileged=True)},
-            'privileged (container "c" must not set securityContext.privileged=true)',
-        ),
-        (
-            {"containers": container(capabilities={"drop": ["ALL"], "add": ["NET_ADMIN"]})},
-            'non-default capabilities (container "c" must not include "NET_ADMIN" in securityContext.capabilities.add)',
-        ),
-        ({"volumes": [{"name": "v", "hostPath": {"path": "/"}}]}, 'hostPath volumes (volume "v")'),
-        ({"containers": [{"name": "c", "ports": [{"hostPort": 80}]}]}, 'hostPort (container "c" uses hostPort 80)'),
-        (
-            {"securityContext": {"seccompProfile": {"type": "Unconfined"}}},
-            'seccompProfile (pod must not set securityContext.seccompProfile.type to "Unconfined")',
-        ),
-        (
-            {"securityContext": {"sysctls": [{"name": "kernel.msgmax", "value": "1"}]}},
-            "forbidden sysctls (kernel.msgmax)",
-        ),
-    ],
-)
-def test_baseline_violations(spec: dict[str, Any], text: str) -> None:
-    assert one(BASELINE, **spec) == text
-
-
-def test_restricted_violations() -> None:
-    nfs = [{"name": "v", "nfs": {"server": "s", "path": "/"}}]
-    assert one(RESTRICTED, volumes=nfs) == ('restricted volume types (volume "v" uses restricted volume type "nfs")')
-    assert one(RESTRICTED, containers=container(runAsUser=0)) == (
-        'runAsUser=0 (container "c" must not set runAsUser=0)'
-    )
 
 
 def ask(labels: dict[str, str], resource: Any, obj: dict[str, Any]) -> list[str]:
@@ -160,3 +120,147 @@ def test_namespace_labels_are_validated() -> None:
         f'metadata.labels[{prefix}audit]: Invalid value: "y": must be one of privileged, baseline, restricted',
         f'metadata.labels[{prefix}warn-version]: Invalid value: "v2": must be "latest" or "v1.x"',
     ]
+
+
+SELINUX = "seLinuxOptions (WHO set forbidden securityContext.seLinuxOptions: {})"
+ADDED = 'capabilities (WHO must not include "{}" in securityContext.capabilities.add)'
+OF_ANY_CONTEXT = [
+    (
+        BASELINE,
+        {"appArmorProfile": {"type": "Unconfined"}},
+        'forbidden AppArmor profile (WHO must not set AppArmor profile type to "Unconfined")',
+    ),
+    (BASELINE, {"seLinuxOptions": {"type": "spc_t"}}, SELINUX.format('type "spc_t"')),
+    (
+        BASELINE,
+        {"seLinuxOptions": {"user": "u", "role": "r"}},
+        SELINUX.format("user may not be set; role may not be set"),
+    ),
+    (
+        BASELINE,
+        {"windowsOptions": {"hostProcess": True}},
+        "hostProcess (WHO must not set securityContext.windowsOptions.hostProcess=true)",
+    ),
+    *(
+        (
+            level,
+            {"seccompProfile": {"type": "Unconfined"}},
+            'seccompProfile (WHO must not set securityContext.seccompProfile.type to "Unconfined")',
+        )
+        for level in (BASELINE, RESTRICTED)
+    ),
+    (RESTRICTED, {"runAsUser": 0}, "runAsUser=0 (WHO must not set runAsUser=0)"),
+    (RESTRICTED, {"runAsNonRoot": False}, "runAsNonRoot != true (WHO must not set securityContext.runAsNonRoot=false)"),
+]
+OF_CONTAINER_CONTEXT = [
+    (BASELINE, {"privileged": True}, "privileged (WHO must not set securityContext.privileged=true)"),
+    (BASELINE, {"procMount": "Unmasked"}, 'procMount (WHO must not set securityContext.procMount to "Unmasked")'),
+    (
+        BASELINE,
+        {"capabilities": {"drop": ["ALL"], "add": ["KILL", "NET_ADMIN"]}},
+        "non-default " + ADDED.format("NET_ADMIN"),
+    ),
+    (
+        RESTRICTED,
+        {"capabilities": {"drop": ["ALL"], "add": ["KILL", "NET_BIND_SERVICE"]}},
+        "unrestricted " + ADDED.format("KILL"),
+    ),
+]
+HANDLERS = [{kind: {"host": "h"}} for kind in ("httpGet", "tcpSocket")]
+WITH_HOST = [{f"{name}Probe": each} for name in ("liveness", "readiness", "startup") for each in HANDLERS]
+WITH_HOST += [{"lifecycle": {name: each}} for name in ("postStart", "preStop") for each in HANDLERS]
+OF_CONTAINER = [
+    *(
+        (level, {"securityContext": GOOD["containers"][0]["securityContext"] | each}, text)
+        for level, each, text in OF_ANY_CONTEXT + OF_CONTAINER_CONTEXT
+    ),
+    *((BASELINE, each, 'probe or lifecycle host (WHO uses probe or lifecycle host "h")') for each in WITH_HOST),
+    (BASELINE, {"ports": [{}, {"hostPort": 80}]}, "hostPort (WHO uses hostPort 80)"),
+    (BASELINE, {"ports": [{"hostPort": 81}, {"hostPort": 80}]}, "hostPort (WHO uses hostPorts 80, 81)"),
+]
+OF_POD = [
+    *(
+        (level, {"securityContext": GOOD["securityContext"] | each}, text.replace("WHO", "pod"))
+        for level, each, text in OF_ANY_CONTEXT
+    ),
+    *(
+        (
+            level,
+            {field: [*GOOD["containers"], GOOD["containers"][0] | {"name": "x"} | each]},
+            text.replace("WHO", 'container "x"'),
+        )
+        for level, each, text in OF_CONTAINER
+        for field in ("containers", "initContainers", "ephemeralContainers")
+    ),
+    (BASELINE, {"hostNetwork": True, "hostPID": True}, "host namespaces (hostNetwork=true, hostPID=true)"),
+    (BASELINE, {"volumes": [{"name": name, "hostPath": {}} for name in "vw"]}, 'hostPath volumes (volumes "v", "w")'),
+    (BASELINE, {"securityContext": {"sysctls": [{"name": "a"}, {"name": "b"}]}}, "forbidden sysctls (a, b)"),
+    (
+        RESTRICTED,
+        {"volumes": [{"name": "v", "nfs": {}}]},
+        'restricted volume types (volume "v" uses restricted volume type "nfs")',
+    ),
+]
+
+
+def test_each_violation_is_found_in_each_place() -> None:
+    for level, spec, text in OF_POD:
+        assert one(level, **spec) == text
+        assert one(RESTRICTED, **spec) and not one("privileged", **spec)
+
+
+@pytest.mark.parametrize("profile", ["runtime/default", "localhost/own", "unconfined"])
+def test_app_armor_annotation_must_name_a_profile(profile: str) -> None:
+    annotations = {"container.apparmor.security.beta.kubernetes.io/c": profile, "other": "unconfined"}
+    assert len(violations(BASELINE, {"annotations": annotations}, GOOD)) == (profile == "unconfined")
+
+
+ENFORCING = {"metadata": {"name": "default", "labels": {"pod-security.kubernetes.io/enforce": "baseline"}}}
+BAD = {"metadata": {"name": "p"}, "spec": GOOD | {"hostIPC": True, "runtimeClassName": "vm"}}
+
+
+def update(resource: Any, new: Any, old: Any, part: str = "", **exempt: Any) -> AdmissionRequest:
+    objects = FakeObjects()
+    objects.put(core.NAMESPACE, ENFORCING)
+    for name, namespace in (("a", "default"), ("b", "default"), ("c", "other")):
+        objects.put(core.POD, BAD | {"metadata": {"name": name, "namespace": namespace}})
+    request = AdmissionRequest(ADMIN, Operation.UPDATE, resource, "default", "p", new, old, part)
+    asyncio.run(PodSecurity(objects, None, PodSecuritySettings(**exempt)).validate(request))
+    return request
+
+
+@pytest.mark.parametrize("part", ["", "ephemeralcontainers", "resize"])
+@pytest.mark.parametrize("before", [{"spec": GOOD}, {"metadata": {"annotations": {"a": "b"}}}])
+def test_update_is_checked_if_it_changes_the_spec_or_annotations(part: str, before: Any) -> None:
+    update(core.POD, BAD | {"metadata": {"labels": {"a": "b"}}}, BAD, part)
+    with pytest.raises(Forbidden):
+        update(core.POD, BAD, BAD | before, part)
+
+
+@pytest.mark.parametrize(
+    ("setting", "name", "reason"),
+    [
+        ("namespaces", "default", "namespace"),
+        ("usernames", ADMIN.name, "user"),
+        ("runtime_classes", "vm", "runtimeClass"),
+    ],
+)
+def test_exemption_holds_only_for_its_name(setting: str, name: str, reason: str) -> None:
+    assert update(core.POD, BAD, None, **{setting: {name}}).annotations == {"pod-security.kubernetes.io/exempt": reason}
+    with pytest.raises(Forbidden):
+        update(core.POD, BAD, None, **{setting: {"other"}})
+
+
+def test_new_level_warns_of_the_namespaces_own_pods() -> None:
+    assert update(core.NAMESPACE, ENFORCING, ENFORCING).warnings == []
+    assert update(core.NAMESPACE, ENFORCING, {"metadata": {}}).warnings == [
+        'existing pods in namespace "default" violate the new PodSecurity enforce level "baseline:latest"',
+        "a (and 1 other pod): host namespaces",
+    ]
+
+
+def test_invalid_label_is_rejected_only_if_it_is_new() -> None:
+    wrong = {"metadata": {"name": "default", "labels": {"pod-security.kubernetes.io/warn": "x"}}}
+    update(core.NAMESPACE, wrong, wrong)
+    with pytest.raises(Invalid, match='Namespace "default" is invalid'):
+        update(core.NAMESPACE, wrong, ENFORCING)

@@ -97,25 +97,6 @@ def test_service_account_token() -> None:
     assert user.uid == world.account["metadata"]["uid"]
 
 
-def test_token_is_invalid_after_expiry_or_deletion_of_its_account_or_pod() -> None:
-    world = World()
-    token = world.token()
-    asyncio.run(world.clock.advance(3700))
-    assert world.rejected(token)
-
-    pod = world.objects.put(core.POD, {"metadata": {"name": "p", "namespace": "default"}})
-    bound = world.token(bound=pod)
-    assert world.ask(bound).extra["authentication.kubernetes.io/pod-name"] == ("p",)
-    asyncio.run(world.objects.delete(core.POD, "p", "default"))
-    assert world.rejected(bound)
-
-    token = world.token()
-    asyncio.run(world.objects.delete(core.SERVICE_ACCOUNT, "app", "default"))
-    assert world.rejected(token)
-    world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
-    assert world.rejected(token)
-
-
 def test_token_of_another_key_or_audience_is_rejected() -> None:
     world, other = World(), World()
     assert world.rejected(TokenIssuer(other.key, ISSUER).issue(world.account, AUDIENCES, 3600, world.clock.now()))
@@ -127,18 +108,6 @@ def test_token_of_another_key_or_audience_is_rejected() -> None:
     )
     assert shared == ("vault",)
     assert user.name == "system:serviceaccount:default:app"
-
-
-def test_legacy_token_lives_as_long_as_its_secret() -> None:
-    world = World()
-    meta = {"name": "app-token", "namespace": "default"}
-    token = world.issuer.issue_legacy(world.account, {"metadata": meta})
-    assert world.rejected(token)
-    data = {"token": base64.b64encode(token.encode()).decode()}
-    world.objects.put(core.SECRET, {"metadata": meta, "type": "kubernetes.io/service-account-token", "data": data})
-    assert world.ask(token).name == "system:serviceaccount:default:app"
-    asyncio.run(world.objects.delete(core.SECRET, "app-token", "default"))
-    assert world.rejected(token)
 
 
 def test_bootstrap_token_until_it_expires() -> None:

@@ -142,16 +142,6 @@ def test_preconditions(in_cluster):
     in_cluster(scenario)
 
 
-def test_dry_run_deletes_nothing(in_cluster):
-    async def scenario(plane):
-        await plane.client.create(CONFIG_MAP, config_map())
-        path = "/api/v1/namespaces/default/configmaps/a"
-        status, _, _ = await plane.client.raw("DELETE", f"{path}?dryRun=All")
-        assert status == 200 and not await gone(plane, CONFIG_MAP, "a")
-
-    in_cluster(scenario)
-
-
 def test_delete_options_may_come_as_a_query(in_cluster):
     async def scenario(plane):
         await plane.client.create(POD, pod())

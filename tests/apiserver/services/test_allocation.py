@@ -119,7 +119,7 @@ def test_node_ports_are_unique_and_shared_by_protocols_of_one_port() -> None:
 
 def test_allocations_survive_updates_and_are_immutable() -> None:
     world = World()
-    old = world.create(service(type="NodePort"))
+    old = world.create(service(type="NodePort", clusterIP="10.96.0.98"))
     same = world.update(service(type="NodePort"), old)
     assert same["spec"]["clusterIP"] == old["spec"]["clusterIP"]
     assert same["spec"]["ports"] == old["spec"]["ports"]

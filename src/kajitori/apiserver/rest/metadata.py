@@ -1,9 +1,8 @@
 """ObjectMeta: the server's own fields, and the errors of all others (upstream's ValidateObjectMeta)."""
 
 import random
-from typing import Any
 
-from kajitori.api.field_errors import ERRORS_MAX, FieldError, duplicate, forbidden, invalid, required, too_long
+from kajitori.api.field_errors import ERRORS_MAX, FieldError, forbidden, invalid, required, too_long
 from kajitori.api.meta import Object
 from kajitori.api.metadata import (
     field_manager_errors,
@@ -121,14 +120,4 @@ def validate_update(resource: Resource, new: Object, old: Object) -> list[FieldE
     for field in _OF_DELETION:
         if new.get(field) != old.get(field):
             errors.append(invalid(f"metadata.{field}", new.get(field), "field is immutable"))
-    return errors
-
-
-def duplicates(values: list[Any], path: str) -> list[FieldError]:
-    seen: set[Any] = set()
-    errors = []
-    for index, value in enumerate(values):
-        if value in seen:
-            errors.append(duplicate(f"{path}[{index}]", value))
-        seen.add(value)
     return errors

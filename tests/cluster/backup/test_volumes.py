@@ -1,0 +1,60 @@
+"""A disk image is saved only while nothing can write to it, and a restore never replaces data by a link."""
+
+import asyncio
+import fcntl
+import tarfile
+
+import pytest
+
+from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
+from kajitori.cluster.backup import volumes
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.kit.durability import open_directory
+from kajitori.kit.errors import CommandError
+from tests.support.programs import Operation, fake_programs
+
+
+def make_volume(root):
+    directory = Layout(root).volumes / "pv"
+    directory.mkdir(parents=True, exist_ok=True)
+    for name in (IMAGE_FILE, SIZE_FILE):
+        (directory / name).write_text("1")
+    return directory
+
+
+def pack(root):
+    make_volume(root)
+    return volumes.pack_volumes(Layout(root), root / "packed")
+
+
+@pytest.mark.anyio
+async def test_failing_program_fails_the_backup(tmp_path):
+    operation = Operation(
+        lambda root: asyncio.to_thread(pack, root), (CommandError, OSError), "losetup tar", accepted=("tar exit 1",)
+    )
+    await operation.assert_failures_are_reported(tmp_path)
+
+
+@pytest.mark.parametrize("running", ["is_running", "_containers_run"])
+def test_mounted_image_is_not_saved(tmp_path, monkeypatch, running):
+    monkeypatch.setattr(volumes, running, lambda _: True)
+    programs = {"losetup": f'[ "$*" = "--associated {make_volume(tmp_path) / IMAGE_FILE}" ] && echo loop0'}
+    with fake_programs(tmp_path, programs), pytest.raises(CommandError, match=r"while pods use them \(pv\)"):
+        pack(tmp_path)
+
+
+def test_image_that_a_node_has_locked_is_not_saved(tmp_path):
+    with fake_programs(tmp_path, {"losetup": "", "tar": ""}), open_directory(make_volume(tmp_path)) as lock:
+        assert pack(tmp_path)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with pytest.raises(CommandError, match="while pods use them"):
+            pack(tmp_path)
+
+
+def test_link_in_an_earlier_backup_does_not_replace_a_volume(tmp_path):
+    make_volume(tmp_path)
+    (tmp_path / "link").symlink_to("disk")
+    with tarfile.open(tmp_path / "packed", "w") as archive:
+        for name in ("pv", "pv2"):
+            archive.add(tmp_path / "link", name)
+    assert [path.name for path in volumes.unpack_volumes(Layout(tmp_path), tmp_path / "packed")] == ["pv2"]
