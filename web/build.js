@@ -19,7 +19,11 @@ const SHARED = {
 const builds = await Promise.all([
   build({
     ...SHARED,
-    entryPoints: { app: "src/main.tsx", worker: "src/playground/worker.ts" },
+    entryPoints: {
+      app: "src/main.tsx",
+      worker: "src/playground/worker.ts",
+      download: "src/workbench/download-worker.ts",
+    },
     splitting: true,
     format: "esm",
   }),

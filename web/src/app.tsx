@@ -1,6 +1,6 @@
 /** The frame around the pages. */
 import type { ComponentChildren, ComponentType } from "preact";
-import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { about, kindOf, namespace, outage } from "./api/cluster";
 import { signedOut } from "./api/http";
 import { useRows } from "./api/rows";
@@ -21,7 +21,9 @@ import { CommandLine, IconButton, Select } from "./ui/controls";
 import { Icon, type IconName } from "./ui/icon";
 import { PageHeader } from "./ui/layout";
 import { Loading, ProblemNote } from "./ui/status";
+import { frontPane, showPane } from "./workbench";
 import { Dock } from "./workbench/dock";
+import { PaneTabs } from "./workbench/pane-tabs";
 
 const PAGES: { path: string; icon: IconName; title: [string, string]; view: ComponentType }[] = [
   { path: "", icon: "overview", title: ["Overview", "概要"], view: OverviewPage },
@@ -47,6 +49,11 @@ export function App({ tools, children }: { tools?: ComponentChildren; children?:
     // The link that was followed may be gone, and the keyboard's position with it.
     if (document.activeElement === document.body) main.current?.focus();
   });
+  const [showsMenu, setShowsMenu] = useState(false);
+  const showPage = () => {
+    setShowsMenu(false);
+    showPane("page");
+  };
   const isReady = about.value !== null && !signedOut.value;
   return (
     <>
@@ -58,21 +65,32 @@ export function App({ tools, children }: { tools?: ComponentChildren; children?:
           <img src={ICON} alt="" width={28} height={28} />
           Kajitori
         </a>
-        <nav aria-label={t("Pages", "ページ")}>
-          {PAGES.map((page) => (
-            <a key={page.path} href={href([page.path])} aria-current={page.path === first ? "page" : undefined}>
-              <Icon name={page.icon} />
-              {t(...page.title)}
-            </a>
-          ))}
-        </nav>
-        {isReady && <CourseButton />}
-        {isReady && <NamespacePicker />}
-        {!signedOut.value && !IS_PLAYGROUND && <Identity />}
-        {tools}
-        <Preferences />
+        <button type="button" class="menu-button" aria-expanded={showsMenu} onClick={() => setShowsMenu(!showsMenu)}>
+          <Icon name="menu" />
+          {t("Menu", "メニュー")}
+        </button>
+        <div class="top-menu">
+          <nav aria-label={t("Pages", "ページ")}>
+            {PAGES.map((page) => (
+              <a
+                key={page.path}
+                href={href([page.path])}
+                onClick={showPage}
+                aria-current={page.path === first ? "page" : undefined}
+              >
+                <Icon name={page.icon} />
+                {t(...page.title)}
+              </a>
+            ))}
+          </nav>
+          {isReady && <CourseButton />}
+          {isReady && <NamespacePicker />}
+          {!signedOut.value && !IS_PLAYGROUND && <Identity />}
+          {tools}
+          <Preferences />
+        </div>
       </header>
-      <div class="frame">
+      <div class="frame" data-front={isReady ? frontPane.value : "page"}>
         <div class="work">
           <main ref={main} tabIndex={-1}>
             {signedOut.value ? <SignedOut /> : <Outage />}
@@ -85,6 +103,7 @@ export function App({ tools, children }: { tools?: ComponentChildren; children?:
         </div>
         {isReady && <Course />}
       </div>
+      {isReady && <PaneTabs />}
     </>
   );
 }

@@ -2,10 +2,11 @@
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncGenerator, AsyncIterator, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager
 from urllib.parse import unquote
 
+from kajitori.api.errors import Forbidden
 from kajitori.api.kinds.journal import CONTROLLERS
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.requests.interfaces import User
@@ -85,6 +86,12 @@ class ServerWire:
         self._user = user
         self._agent = user_agent
         self._component = component
+
+    def impersonate(self, name: str, groups: Sequence[str]) -> "ServerWire":
+        """A wire of another user. Raises Forbidden unless this one is the administrator's."""
+        if self._user != ADMIN:
+            raise Forbidden(f'User "{self._user.name}" cannot impersonate "{name}"')
+        return ServerWire(self._server, User(name, tuple(groups)), self._agent)
 
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         response = await self._respond(method, target, body, headers)

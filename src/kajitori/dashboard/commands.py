@@ -12,8 +12,8 @@ from kajitori.learn.shell.filesystem import printable
 from kajitori.learn.shell.session import Exit, Shell
 from kajitori.learn.shell.streams import Output
 
-FILES_MAX = 64
-CHARACTERS_MAX = 500_000
+FILES_MAX = 1000
+CHARACTERS_MAX = 1_000_000
 """The size of all files, which a browser's storage must hold. `web/src/workbench/files.ts` has the same bounds."""
 
 

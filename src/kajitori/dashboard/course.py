@@ -19,8 +19,10 @@ from kajitori.learn.course import classroom
 from kajitori.learn.course.catalogue import read_lessons, with_built_in
 from kajitori.learn.course.checks import check_step
 from kajitori.learn.course.lesson import Lesson
+from kajitori.learn.course.pictures import encode_pictures
 from kajitori.learn.traffic.routing import destination
 from kajitori.sim.load import LOAD, load_of
+from kajitori.why.translations import translate_reason
 
 if TYPE_CHECKING:
     from kajitori.learn.course.scoring import LearnerScore
@@ -78,16 +80,19 @@ class Course:
         about = {
             name: getattr(lesson, name) for name in ("name", "title", "summary", "namespace", "page", "nodes", "etcd")
         }
-        missing, run = (
-            await classroom.missing_for(cluster.client, lesson),
-            await classroom.running(cluster.client, lesson),
-        )
+        about["pictures"] = encode_pictures(lesson)
+        lacks_containers = lesson.containers and not cluster.containers
+        missing = "containers" if lacks_containers else await classroom.missing_for(cluster.client, lesson)
+        run = await classroom.running(cluster.client, lesson)
         return {**about, "steps": steps, "missing": missing, "run": run, "canScore": self._scoring is not None}
 
     async def _start(self, cluster: Cluster, params: Params) -> str:
+        lesson = self._named(params)
+        if lesson.containers and not cluster.containers:
+            raise BadRequest(f"the lesson {lesson.name} runs commands in containers: open it in `kajitori playground`")
         if self._scoring:
             self._scoring.remove()
-        return await classroom.start(cluster.client, cluster.clock, self._named(params))
+        return await classroom.start(cluster.client, cluster.clock, lesson)
 
     async def _end(self, cluster: Cluster, _params: Params) -> None:
         if self._scoring:
@@ -99,7 +104,9 @@ class Course:
         if number >= len(lesson.steps):
             raise BadRequest(f"the lesson {lesson.name} has only {len(lesson.steps)} steps")
         remembered, inputs = params.document("memory").get("value"), params.texts("inputs")
-        result = await check_step(cluster.client, lesson, lesson.steps[number], remembered, inputs)
+        result = await check_step(
+            cluster.client, lesson, lesson.steps[number], remembered, inputs, params.text("language")
+        )
         return {**result, "run": await classroom.running(cluster.client, lesson)}
 
     def _plugin(self) -> "LearnerScore":
@@ -121,8 +128,8 @@ async def _traffic(cluster: Cluster, params: Params) -> list[Object]:
     found = await destination(cluster.client, params.text("url"), params.segment("namespace", required=True))
     counts = Counter(found.send(count, random.Random()))
     return [
-        {"pod": each.pod, "status": each.status, "fault": each.fault or "", "text": each.reason or each.body.strip()}
-        | {"count": counts[each]}
+        {"pod": each.pod, "status": each.status, "fault": each.fault or "", "count": counts[each]}
+        | {"text": translate_reason(each.reason, params.text("language")) or each.body.strip().partition("\n")[0]}
         for each in dict.fromkeys(found.responses)
     ]
 

@@ -17,7 +17,7 @@ def security_headers(host: str = "", nonce: str = "") -> dict[str, str]:
     page = (
         "script-src 'self'",
         f"style-src 'self' 'nonce-{nonce}'",
-        "img-src 'self'",
+        "img-src 'self' data:",
         f"connect-src 'self' ws://{host}",
         "require-trusted-types-for 'script'",
         "trusted-types worker",

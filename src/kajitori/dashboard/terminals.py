@@ -3,6 +3,7 @@
 The page sends `{"run", "files", "namespace", "language"}`, `{"enter"}` for standard input, `{"interrupt"}`,
 `{"engine"}` from its interpreter, and `{"answer", "result" | "error"}`. It gets lists of `{"stdout"}`, `{"stderr"}`,
 `{"note"}`, `{"prompt"}`, `{"files"}`, `{"namespace"}`, `{"engine"}`, `{"ask", "name", "params"}` and `{"exit"}`.
+`{"complete"}` in the place of `{"run"}` asks for a `{"completion"}`.
 """
 
 import asyncio
@@ -36,6 +37,7 @@ class Terminal:
         self._shell.context.ask = self._ask
         self._keyboard = Keyboard()
         self._command: asyncio.Task[None] | None = None
+        self._completing: asyncio.Task[None] | None = None
         self._answers: dict[int, asyncio.Future[Object]] = {}
         self._numbers = itertools.count(1)
         self._received = ""
@@ -52,8 +54,8 @@ class Terminal:
                     await self._send([*self._workspace.take_changes(), *messages])
         finally:
             await self._shell.close()
-            if self._command:
-                self._command.cancel()
+            for task in filter(None, (self._command, self._completing)):
+                task.cancel()
 
     def _post(self, message: Object) -> None:
         if len(self._unsent) < UNSENT_MAX or not message.keys() & {"stdout", "stderr", "note"}:
@@ -83,6 +85,11 @@ class Terminal:
         elif "answer" in message:
             if (answer := self._answers.get(params.number("answer"))) and not answer.done():
                 answer.set_result(message)
+        elif "complete" in message:
+            if self._completing:
+                self._completing.cancel()
+            self._workspace.update(params)
+            self._completing = asyncio.create_task(self._complete(params.text("complete")))
         elif self._command is None or self._command.done():
             self._keyboard = Keyboard(lambda prompt: self._post({"prompt": prompt}))
             self._command = asyncio.create_task(self._run_line(params.text("run"), params))
@@ -100,6 +107,10 @@ class Terminal:
                 if "exit" not in (message := message_of(event)):
                     self._post(message)
         self._post(message)
+
+    async def _complete(self, line: str) -> None:
+        word, candidates = await self._shell.complete(line)
+        self._post({"completion": {"line": line, "word": word, "candidates": candidates}})
 
     async def _ask(self, name: str, params: Object) -> Any:
         number = next(self._numbers)

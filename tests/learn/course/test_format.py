@@ -39,8 +39,12 @@ MISTAKES = {
     "steps[0].scoring.solution: required": lesson_text({"scoring": {"start": "pass"}}),
     "undeclared reference to 'nothing'": lesson_text({"solution": "echo {{ nothing }}"}),
     "steps[0].checks[0]: needs either": lesson_text(check={"input": "1"}),
-    "undeclared reference to 'secrets'": lesson_text(check={"expression": "size(secrets) > 0"}),
+    "undeclared reference to 'widgets'": lesson_text(check={"expression": "size(widgets) > 0"}),
     "only a check with a `url`": lesson_text(check={"expression": "size(responses) > 0"}),
+    "only a check with `access`": lesson_text(check={"expression": "allowed"}),
+    "access.verb: required": lesson_text(check={"access": {"serviceAccount": "a"}}),
+    "add its `url`": lesson_text(check={"from": "a"}),
+    "checks[0].url: 'nowhere'": lesson_text(check={"url": "http://{{ nowhere }}"}),
     "`remembered` needs an earlier step": lesson_text(check={"expression": "remembered == 1"}),
     "`etcd` needs `requires": lesson_text(check={"expression": "etcd.quorum"}),
 }

@@ -34,6 +34,8 @@ async def play(learner, lesson, number, memory):
         await learner.clock.advance(pause_s)
         before = await check()
         assert not before["done"], f"step {number + 1} is done without the learner"
+    for met, saw, each in zip(before["met"], before["saw"], step.checks, strict=True):
+        assert bool(saw) == (not met and not each.is_input), each.text
     learner.shell.context.files.update(step.files)
     if step.scoring:
         await learner.call("installScoring", lesson=lesson.name, source=step.scoring["solution"])
@@ -61,13 +63,13 @@ async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson):
             memory = await play(learner, lesson, number, memory)
         texts = " ".join(text.get("en") or text[""] for step in lesson.steps for text in step.texts.values())
         for command in re.findall(r"`((?:kubectl|kajitori|curl) [^`]*)`", texts):
-            if not re.search(r"\b[A-Z]{3,}\b| -w|^kubectl (rollout|logs)$", command):
+            if not re.search(r"\b[A-Z]{3,}\b| -w| -it |^kubectl (rollout|logs)$", command):
                 assert "not available" not in (await learner.enter(command)).err, command
 
 
 def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():
     lessons = read_lessons(lesson_files([BUILT_IN]))
-    assert len(lessons) == 12
+    assert len(lessons) == 18
     for lesson in lessons:
         assert all({"hint", "outcome"} <= step.texts.keys() for step in lesson.steps)
         of_steps = [text for step in lesson.steps for text in (*step.texts.values(), *(c.text for c in step.checks))]

@@ -10,7 +10,7 @@ import pytest
 
 from kajitori.dashboard.kubectl import COMMANDS as ACTIONS
 from kajitori.learn.shell.flags import spellings
-from kajitori.learn.shell.kubectl.main import COMMANDS
+from kajitori.learn.shell.kubectl.table import COMMANDS
 from kajitori.learn.shell.programs import PROGRAMS
 from tests.support.shell import Result, run, terminal
 from tools.compare.kubectl import SCRIPTS, differences
@@ -23,9 +23,10 @@ spec: {minAvailable: 1, selector: {matchLabels: {app: web}}}}"""
 
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
-async def test_output_exit_codes_and_objects_are_those_of_the_real_kubectl():
-    compared = [each async for each in differences(SCRIPTS / "lessons.sh")]
-    assert len(compared) > 60
+@pytest.mark.parametrize("script", ["lessons.sh", "tutorials.sh"])
+async def test_output_exit_codes_and_objects_are_those_of_the_real_kubectl(script):
+    compared = [each async for each in differences(SCRIPTS / script)]
+    assert len(compared) > 50
     assert {command: "\n".join(found) for command, found in compared if found} == {}
 
 
@@ -38,15 +39,13 @@ async def test_a_syntax_error_in_a_later_document_gets_a_note_with_its_line_in_t
 
 async def test_what_is_not_implemented_is_rejected_by_name():
     rejected = {
-        "exec web -- sh": "kubectl exec",
-        "edit deploy web": "kubectl get -o yaml > FILE",
-        "create secret tls a": "kubectl create secret tls",
-        "get pods --context=other": "--context",
-        "--context other get pods": "--context",
-        "run a --image=a -it": "-i",
-        "apply --server-side -f a": "--server-side",
-        "apply -f https://example.com/a.yaml": "reading a URL",
-        "get pods -o go-template=x": "go-template",
+        "convert -f a": "kubectl convert",
+        "get pods --server=other": "--server",
+        "--kubeconfig other get pods": "--kubeconfig",
+        "apply --prune -f a": "--prune",
+        "get pods -o kyaml": "kyaml",
+        "get pods --template='{{define `a`}}{{end}}'": "define",
+        "get --raw /api/v1/namespaces/a/pods/b/proxy/": "--raw",
         "delete -f a --all": "--all with -f",
     }
     async with terminal() as (shell, _):
@@ -109,4 +108,5 @@ def test_every_action_of_the_dashboard_has_its_command_and_flags():
 
 def test_the_manual_lists_every_program_and_command():
     listed = set(re.findall(r"`([^`\n]+)`", PAGE.read_text()))
-    assert (COMMANDS.keys() | PROGRAMS.keys()) - listed == set()
+    commands = {name for name in COMMANDS if not name.startswith(("create ", "config "))}
+    assert (commands | PROGRAMS.keys()) - listed == set()

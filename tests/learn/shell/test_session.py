@@ -77,7 +77,7 @@ async def test_what_is_not_implemented_is_rejected_by_name(text, named):
 
 
 async def test_a_familiar_program_that_is_missing_names_its_substitute():
-    assert "not available here; press Editor" in (await run(shell(), "vim a.yaml")).err
+    assert "not available here; enter the command without it" in (await run(shell(), "sudo ls")).err
 
 
 async def test_a_terminal_keeps_its_state_between_lines_and_shares_none():

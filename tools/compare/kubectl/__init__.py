@@ -27,6 +27,7 @@ def commands_of(script: Path) -> Iterator[str]:
 def _lines(command: str, result: Result) -> list[str]:
     """kubectl computes some ages from the machine's clock, and does some things concurrently."""
     text = f"{result.out}\n--- standard error\n{_LOG_PREFIX.sub('', result.err)}\n--- exit code {result.code}\n"
+    text = re.sub(r"(?m)^Did you mean `.*\n", "", text)  # only the terminal suggests resource types
     if re.search(r"kubectl (describe|events)", command):
         head, mark, events = _AGE.sub("AGE", text).partition("Events:\n" if "describe" in command else "LAST SEEN")
         text = head + mark + re.sub(" +", " ", events)

@@ -1,11 +1,12 @@
 """Two equal clusters: one behind a loopback port for the real kubectl, and one for the terminal's shell."""
 
 import asyncio
+import copy
 import json
 import os
 import random
 import re
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -46,6 +47,11 @@ class Side:
         self._next_s = cluster.clock.now()
         self._paths: list[str] = []
         self.execute: Callable[[str], Awaitable[Result]] = partial(_in_shell, Shell(self, cluster.clock))
+
+    def impersonate(self, name: str, groups: Sequence[str]) -> "Side":
+        other = copy.copy(self)
+        other._wire = self._wire.impersonate(name, groups)
+        return other
 
     async def run(self, command: str) -> Result:
         self._next_s += STEP_S
@@ -127,6 +133,8 @@ async def _serve(side: Side, reader: asyncio.StreamReader, writer: asyncio.Strea
             body = bytes(message.body) + await reader.readexactly(
                 int(headers.get("content-length", 0)) - len(message.body)
             )
+            if user := headers.get("impersonate-user"):
+                side = side.impersonate(user, ["system:authenticated"])
             headers = {name: headers[name] for name in ("accept", "content-type") if name in headers}
             if "watch=true" in message.target:
                 accept = headers["accept"] if "Table" in headers["accept"] else ""

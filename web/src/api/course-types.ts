@@ -29,7 +29,9 @@ export interface Lesson extends LessonSummary {
   etcd: number;
   steps: LessonStep[];
   /** What the cluster lacks for this lesson. */
-  missing: "" | "nodes" | "etcd";
+  missing: "" | "nodes" | "etcd" | "containers";
+  /** Data URLs by file name. */
+  pictures: Record<string, string>;
   /** Identifies the lesson's run in the cluster; empty if it has not been started. */
   run: string;
   canScore: boolean;
@@ -37,6 +39,8 @@ export interface Lesson extends LessonSummary {
 
 export interface StepResult {
   met: boolean[];
+  /** For each unmet check, what it read. The value is null for what does not exist. */
+  saw: { what: string; value: string | null }[][];
   done: boolean;
   errors: string[];
   solution: string;
@@ -90,8 +94,11 @@ export interface CourseCalls {
   lesson: [{ lesson: string }, Lesson];
   startLesson: [{ lesson: string }, string];
   endLesson: [Nothing, unknown];
-  checkStep: [{ lesson: string; step: number; memory: { value?: unknown }; inputs: string[] }, StepResult];
-  traffic: [{ url: string; namespace: string; count: number }, Outcome[]];
+  checkStep: [
+    { lesson: string; step: number; memory: { value?: unknown }; inputs: string[]; language: string },
+    StepResult,
+  ];
+  traffic: [{ url: string; namespace: string; count: number; language: string }, Outcome[]];
   load: [OfService, { load: number; pods: { name: string; cpu: number; request: number }[] }];
   setLoad: [OfService & { load: number }, unknown];
   scoring: [Nothing, { source: string; error: string; decisions: { pod: string; scores: Record<string, number> }[] }];

@@ -10,9 +10,9 @@ import { IS_PLAYGROUND } from "../lib/site";
 import { t } from "../lib/text";
 import { CommandLine } from "../ui/controls";
 import { Await, ProblemNote } from "../ui/status";
-import { openFile, showsEditor, showsTerminal } from "../workbench";
+import { openFile, showPane, showsEditor, showsTerminal } from "../workbench";
 import { completed, progress, shown } from "./progress";
-import { Line, Prose } from "./prose";
+import { Line, Pictures, Prose } from "./prose";
 import { Step } from "./step";
 
 const pageOf = (lesson: Lesson) =>
@@ -20,6 +20,7 @@ const pageOf = (lesson: Lesson) =>
 
 function openFiles(step: LessonStep | undefined): void {
   for (const [name, text] of Object.entries(step?.files ?? {})) openFile(name, text);
+  showPane("lesson");
 }
 
 function finish(lesson: Lesson, next: LessonSummary | undefined): void {
@@ -46,50 +47,54 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
     setStarted("");
     setLoads(loads + 1);
   };
+  const result = useCall("lesson", { lesson: name }, { refresh: loads });
   return (
-    <Await result={useCall("lesson", { lesson: name }, { refresh: loads })}>
-      {(lesson) => {
-        const { run, step } = progress.value;
-        const isRunning = run !== "" && run === (started || lesson.run) && step < lesson.steps.length;
-        if (isRunning && !starting.isBusy)
-          return <Steps key={run} lesson={lesson} next={next} onLost={lose} onRestart={() => start(lesson)} />;
-        if (lesson.missing === "etcd") return <Reading lesson={lesson} next={next} />;
-        return (
-          <div class="course-body">
-            <Prose text={lesson.summary} />
-            <ol class="outline">
-              {lesson.steps.map((each, place) => (
-                <li key={place}>
-                  <Line text={each.title} />
-                </li>
-              ))}
-            </ol>
-            {lesson.missing || !canWrite() ? (
-              <Requirements lesson={lesson} />
-            ) : (
-              <>
-                <button type="button" class="primary" aria-disabled={starting.isBusy} onClick={() => start(lesson)}>
-                  {starting.isBusy ? t("Preparing…", "準備しています…") : t("Start the lesson", "レッスンを始める")}
-                </button>
-                <small class="muted">
-                  {t(
-                    `The lesson uses the namespace ${lesson.namespace}. Starting it deletes the objects of the previous lesson.`,
-                    `このレッスンはNamespace ${lesson.namespace}を使います。開始すると、前のレッスンのオブジェクトは削除されます。`,
-                  )}
-                </small>
-              </>
-            )}
-            {starting.problem && <ProblemNote problem={starting.problem} />}
-          </div>
-        );
-      }}
-    </Await>
+    <Pictures.Provider value={result.data?.pictures ?? {}}>
+      <Await result={result}>
+        {(lesson) => {
+          const { run, step } = progress.value;
+          const isRunning = run !== "" && run === (started || lesson.run) && step < lesson.steps.length;
+          if (isRunning && !starting.isBusy)
+            return <Steps key={run} lesson={lesson} next={next} onLost={lose} onRestart={() => start(lesson)} />;
+          if (lesson.missing === "etcd") return <Reading lesson={lesson} next={next} />;
+          return (
+            <div class="course-body">
+              <Prose text={lesson.summary} />
+              <ol class="outline">
+                {lesson.steps.map((each, place) => (
+                  <li key={place}>
+                    <Line text={each.title} />
+                  </li>
+                ))}
+              </ol>
+              {lesson.missing || !canWrite() ? (
+                <Requirements lesson={lesson} />
+              ) : (
+                <>
+                  <button type="button" class="primary" aria-disabled={starting.isBusy} onClick={() => start(lesson)}>
+                    {starting.isBusy ? t("Preparing…", "準備しています…") : t("Start the lesson", "レッスンを始める")}
+                  </button>
+                  <small class="muted">
+                    {t(
+                      `The lesson uses the namespace ${lesson.namespace}. Starting it deletes the objects of the previous lesson.`,
+                      `このレッスンはNamespace ${lesson.namespace}を使います。開始すると、前のレッスンのオブジェクトは削除されます。`,
+                    )}
+                  </small>
+                </>
+              )}
+              {starting.problem && <ProblemNote problem={starting.problem} />}
+            </div>
+          );
+        }}
+      </Await>
+    </Pictures.Provider>
   );
 }
 
 /** Without members to stop, the lesson is read beside the recording. */
 function Reading({ lesson, next }: { lesson: Lesson; next: LessonSummary | undefined }) {
   const makeRoom = () => {
+    showPane("page");
     showsTerminal.value = false;
     showsEditor.value = false;
   };
@@ -125,6 +130,18 @@ function Reading({ lesson, next }: { lesson: Lesson; next: LessonSummary | undef
 }
 
 function Requirements({ lesson }: { lesson: Lesson }) {
+  if (lesson.missing === "containers")
+    return (
+      <>
+        <p>
+          {t(
+            "This lesson runs commands in containers, so it needs the playground:",
+            "このレッスンではコンテナの中でコマンドを実行するため、プレイグラウンドが必要です。",
+          )}
+        </p>
+        <CommandLine words={["kajitori", "playground"]} />
+      </>
+    );
   const options = `--nodes ${Math.max(3, lesson.nodes)}${lesson.etcd ? ` --etcd ${lesson.etcd}` : ""}`;
   const needs =
     lesson.missing === "etcd"

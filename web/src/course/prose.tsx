@@ -1,7 +1,10 @@
-/** A lesson's text. Paragraphs, lists, code and bold are recognized; everything else, also HTML, stays text. */
-import { type ComponentChildren, Fragment } from "preact";
+/** A lesson's text. Paragraphs, lists, code, bold, links and pictures are recognized; all else, also HTML, stays text. */
+import { type ComponentChildren, createContext, Fragment } from "preact";
+import { useContext, useState } from "preact/hooks";
 import type { LessonText } from "../api/course-types";
 import { language } from "../lib/preferences";
+import { IS_PLAYGROUND, siteUrl } from "../lib/site";
+import { t } from "../lib/text";
 
 /** The text in the page's language, or else in the one that the lesson has. */
 function chosen(text: LessonText): [text: string, language: string | undefined] {
@@ -13,13 +16,37 @@ function chosen(text: LessonText): [text: string, language: string | undefined] 
 const words = (code: string) =>
   code.split(/(\s+)/).map((part, place) => (place % 2 ? part : <span key={place}>{part}</span>));
 
+/** The pictures that came with the lesson. Those of a site's own lessons are files of the site. */
+export const Pictures = createContext<Record<string, string>>({});
+const PICTURE_NAME = /^([\p{L}\p{N}_][\p{L}\p{N}_.-]*\/)*[\p{L}\p{N}_][\p{L}\p{N}_.-]*\.(png|jpe?g|gif|webp|svg)$/iu;
+
+function Picture({ name, alt }: { name: string; alt: string }) {
+  const [failed, setFailed] = useState("");
+  const source = useContext(Pictures)[name] ?? (IS_PLAYGROUND ? siteUrl(`lessons/${name}`) : "");
+  if (source && source !== failed) return <img src={source} alt={alt} onError={() => setFailed(source)} />;
+  return <span class="muted">{alt + t(` (the picture ${name} is missing)`, `（画像${name}がありません）`)}</span>;
+}
+
+/** A picture of another site becomes a link, so that opening a lesson contacts nobody. */
+function Reference({ written }: { written: string }) {
+  const [, mark, label = "", target = ""] = written.match(/^(!?)\[([^\]]*)\]\((?:\.\/)?(.*)\)$/) ?? [];
+  if (/^https?:\/\//i.test(target))
+    return (
+      <a href={target} target="_blank" rel="noreferrer">
+        {inline(label || target)}
+      </a>
+    );
+  return mark && PICTURE_NAME.test(target) ? <Picture name={target} alt={label} /> : written;
+}
+
 function inline(text: string): ComponentChildren {
-  return text.split(/(`[^`]+`|\*\*[^*]+\*\*)/).map((part, place) => {
+  return text.split(/(`[^`]+`|\*\*[^*]+\*\*|!?\[[^[\]]*\]\((?:[^\s()]|\([^\s()]*\))+\))/).map((part, place) => {
     if (place % 2 === 0) return part;
+    if (part.endsWith(")")) return <Reference key={place} written={part} />;
     return part.startsWith("`") ? (
       <code key={place}>{words(part.slice(1, -1))}</code>
     ) : (
-      <strong key={place}>{part.slice(2, -2)}</strong>
+      <strong key={place}>{inline(part.slice(2, -2))}</strong>
     );
   });
 }
@@ -41,9 +68,10 @@ function paragraph(text: string, key: string): ComponentChildren {
   );
 }
 
+/** For a button or a heading, so links and pictures are reduced to their labels. */
 export function Line({ text }: { text: LessonText }) {
   const [line, lang] = chosen(text);
-  return <span lang={lang}>{inline(line)}</span>;
+  return <span lang={lang}>{inline(line.replace(/!?\[([^[\]]*)\]\(\S+\)/g, "$1"))}</span>;
 }
 
 export function Prose({ text }: { text: LessonText | undefined }) {

@@ -1,7 +1,7 @@
 /** The lessons that a teacher has put beside an exported playground, and listed in `lessons/index.txt`. */
 import { useEffect, useState } from "preact/hooks";
 import { call, problemOf } from "../api/http";
-import { BASE, IS_PLAYGROUND } from "../lib/site";
+import { fetchFromSite, IS_PLAYGROUND, readIndex } from "../lib/site";
 
 const FILES_MAX = 100;
 /** The worker has the exact limit, which applies to the decoded text. */
@@ -9,22 +9,13 @@ const BYTES_MAX = 1 << 20;
 let loading: Promise<string[]> | undefined;
 
 async function read(name: string): Promise<Uint8Array> {
-  const response = await fetch(`${BASE}lessons/${encodeURIComponent(name)}`, { cache: "no-cache" });
-  if (!response.ok) throw new Error(`lessons/${name}: HTTP ${response.status}: check its name in lessons/index.txt`);
-  const content = new Uint8Array(await response.arrayBuffer());
+  const content = new Uint8Array(await (await fetchFromSite(`lessons/${name}`, "lessons/index.txt")).arrayBuffer());
   if (content.length > BYTES_MAX) throw new Error(`lessons/${name}: is too large for a lesson: split it`);
   return content;
 }
 
 async function load(): Promise<string[]> {
-  const index = await read("index.txt");
-  const text = new TextDecoder(index[0] === 0xff ? "utf-16le" : "utf-8").decode(index);
-  // Windows PowerShell's `>>` appends UTF-16 to any file.
-  const lines = text
-    .replaceAll("\0", "")
-    .split(/[\r\n]/)
-    .map((line) => line.trim());
-  const listed = lines.filter((line) => line && !line.startsWith("#"));
+  const listed = await readIndex("lessons/index.txt");
   const problems = listed.length > FILES_MAX ? [`lessons/index.txt: only the first ${FILES_MAX} lessons are read`] : [];
   const results = await Promise.allSettled(listed.slice(0, FILES_MAX).map(read));
   const files = { names: [] as string[], contents: [] as string[] };

@@ -1,8 +1,9 @@
 /** One step: what to know, what to do, and the checks, which follow the cluster until all are met. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
-import type { Lesson, LessonStep } from "../api/course-types";
+import type { Lesson, LessonStep, StepResult } from "../api/course-types";
 import { useCall } from "../api/use-call";
+import { language } from "../lib/preferences";
 import { t } from "../lib/text";
 import { Icon } from "../ui/icon";
 import { Notes, Scroller } from "../ui/layout";
@@ -25,7 +26,8 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
   const isDone = place < current || next !== undefined;
   const isUnavailable = step.scoring !== null && !lesson.canScore;
   const [inputs, setInputs] = useState(step.checks.map(() => ""));
-  const asked = isDone || isUnavailable ? null : { lesson: lesson.name, step: place, memory, inputs };
+  const asked =
+    isDone || isUnavailable ? null : { lesson: lesson.name, step: place, memory, inputs, language: language.value };
   const { data, error } = useCall("checkStep", asked, { everyMs: CHECK_MS, refresh: commandsEnded.value, keep: true });
   // biome-ignore lint/correctness/useExhaustiveDependencies: each result is handled once
   useEffect(() => {
@@ -68,6 +70,7 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
                   <Check
                     key={number}
                     check={check}
+                    saw={data?.saw[number] ?? []}
                     isMet={isDone || data?.met[number] === true}
                     input={inputs[number] ?? ""}
                     onInput={isDone ? undefined : (text) => setInputs(inputs.with(number, text))}
@@ -113,8 +116,20 @@ function keepInView(body: HTMLElement, part: Element | null): () => void {
   return end;
 }
 
-function Check(props: { check: LessonStep["checks"][0]; isMet: boolean; input: string; onInput?(text: string): void }) {
-  const { check, isMet, input, onInput } = props;
+/** Other variables have the names that kubectl uses. */
+function nameReadyPods({ what, value }: StepResult["saw"][0][0]) {
+  const ofPod = what.replace(/^readyPods\[(.*?)\]/, "pods.$1");
+  return { what: ofPod.replace(/^(size\()?readyPods\)?$/, t("ready pods", "ReadyなPod")), value };
+}
+
+function Check(props: {
+  check: LessonStep["checks"][0];
+  saw: StepResult["saw"][0];
+  isMet: boolean;
+  input: string;
+  onInput?(text: string): void;
+}) {
+  const { check, saw, isMet, input, onInput } = props;
   const id = useId();
   return (
     <li>
@@ -143,7 +158,17 @@ function Check(props: { check: LessonStep["checks"][0]; isMet: boolean; input: s
           {input && !isMet && <small>{t("This does not match yet.", "まだ一致していません。")}</small>}
         </span>
       ) : (
-        <Line text={check.text} />
+        <span>
+          <Line text={check.text} />
+          {!isMet &&
+            saw.map(nameReadyPods).map(({ what, value }) => (
+              <small key={what} class="saw">
+                {value === null
+                  ? t(`Now: ${what} does not exist`, `現在: ${what}はありません`)
+                  : `${t("Now", "現在")}: ${what} → ${value}`}
+              </small>
+            ))}
+        </span>
       )}
     </li>
   );

@@ -3,6 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { Outcome } from "../api/course-types";
 import { useCall } from "../api/use-call";
 import { groupBy } from "../lib/collections";
+import { language } from "../lib/preferences";
 import { count, t } from "../lib/text";
 import { IconButton } from "../ui/controls";
 import { ProblemNote } from "../ui/status";
@@ -26,7 +27,11 @@ function nameOf({ pod, status, fault }: Outcome): string {
 export function Traffic({ url, namespace }: { url: string; namespace: string }) {
   const [isPaused, setPaused] = useState(false);
   const [{ batches, sent, failed }, setSeen] = useState({ batches: [] as Outcome[][], sent: 0, failed: 0 });
-  const { data, error } = useCall("traffic", isPaused ? null : { url, namespace, count: BATCH }, { everyMs: EVERY_MS });
+  const { data, error } = useCall(
+    "traffic",
+    isPaused ? null : { url, namespace, count: BATCH, language: language.value },
+    { everyMs: EVERY_MS },
+  );
   useEffect(() => {
     if (!data) return;
     setSeen((old) =>

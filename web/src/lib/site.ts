@@ -6,3 +6,21 @@ export const IS_PLAYGROUND = "playground" in document.documentElement.dataset;
 export const BASE = IS_PLAYGROUND ? new URL(".", location.href).pathname : "/";
 
 export const ICON = new URL("icon.svg", import.meta.url).href;
+
+export const siteUrl = (path: string) => BASE + path.split("/").map(encodeURIComponent).join("/");
+
+/** A teacher's file, which `index` lists. */
+export async function fetchFromSite(path: string, index: string): Promise<Blob> {
+  const response = await fetch(siteUrl(path), { cache: "no-cache" });
+  if (!response.ok) throw new Error(`${path}: HTTP ${response.status}: check its name in ${index}`);
+  return response.blob();
+}
+
+/** The names in a list that a teacher may have edited. */
+export async function readIndex(path: string): Promise<string[]> {
+  const bytes = new Uint8Array(await (await fetchFromSite(path, "the site")).arrayBuffer());
+  const text = new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes);
+  // Windows PowerShell's `>>` appends UTF-16 to any file.
+  const lines = text.replaceAll("\0", "").split(/[\r\n]/);
+  return lines.map((line) => line.trim()).filter((line) => line && !line.startsWith("#"));
+}

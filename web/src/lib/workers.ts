@@ -11,10 +11,10 @@ const policy =
     ? undefined
     : trustedTypes.createPolicy("worker", { createScriptURL: (own: string) => own });
 
-export function newWorker(name: "worker.js" | "shell.js"): Worker {
+export function newWorker(name: "worker.js" | "shell.js" | "download.js"): Worker {
   let url = new URL(name, import.meta.url).href;
   // A worker from a blob inherits the page's Content-Security-Policy; one from a file would need the server's headers.
-  if (IS_PLAYGROUND)
+  if (IS_PLAYGROUND && name !== "download.js")
     url = URL.createObjectURL(new Blob([`import ${JSON.stringify(url)};`], { type: "text/javascript" }));
   return new Worker(policy?.createScriptURL(url) ?? url, { type: "module" });
 }

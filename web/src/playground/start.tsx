@@ -9,6 +9,7 @@ import { t } from "../lib/text";
 import { isFrozen, restart, startWorker, state, transport } from "./connection";
 import { ResetButton } from "./reset";
 import { SharedManifest } from "./sharing";
+import { addSiteFiles } from "./site-files";
 
 /** The share of the bar at which a stage begins. The download has the share before the second. */
 const BEGINS = { download: 0, python: 0.7, cluster: 0.8 };
@@ -16,6 +17,7 @@ const BEGINS = { download: 0, python: 0.7, cluster: 0.8 };
 export function start(): void {
   setTransport(transport);
   startWorker();
+  addSiteFiles();
   document.body.replaceChildren();
   render(<Playground />, document.body);
   const stop = effect(() => {

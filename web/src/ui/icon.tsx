@@ -17,6 +17,7 @@ const PATHS = {
   cross: "M6 6l12 12M18 6L6 18",
   alert: "M12 5v9M12 19v.01",
   dots: "M5 12v.01M12 12v.01M19 12v.01",
+  menu: "M4 6h16M4 12h16M4 18h16",
   minus: "M7 12h10",
   plus: "M6 12h12M12 6v12",
   terminal: "M4 7l5 5-5 5M12 18h8",

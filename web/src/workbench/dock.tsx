@@ -1,10 +1,13 @@
 /** The strip below every page that opens the terminal and the editor. Their code is loaded when they are shown. */
 import type { Signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
 import { stored } from "../lib/storage";
 import { t } from "../lib/text";
 import { Icon, type IconName } from "../ui/icon";
 import { lazy } from "../ui/status";
 import { promptRequest, showsEditor, showsTerminal } from ".";
+import { Questions } from "./questions";
+import { acceptDrops } from "./uploads";
 
 const TerminalPane = lazy(() => import("./terminal"));
 const EditorPane = lazy(() => import("./editor"));
@@ -18,6 +21,7 @@ function resize(percent: number): void {
 }
 
 export function Dock() {
+  useEffect(acceptDrops, []);
   const isOpen = showsTerminal.value || showsEditor.value;
   return (
     <aside
@@ -36,6 +40,7 @@ export function Dock() {
         <Toggle icon="terminal" label={t("Terminal", "ターミナル")} shown={showsTerminal} />
         <Toggle icon="file" label={t("Editor", "エディター")} shown={showsEditor} />
       </div>
+      <Questions />
     </aside>
   );
 }

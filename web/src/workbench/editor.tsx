@@ -9,7 +9,11 @@ import { Code } from "../ui/code";
 import { Dialog, IconButton } from "../ui/controls";
 import { Empty } from "../ui/layout";
 import { openFile, runInTerminal } from ".";
-import { currentFile, deleteFile, fileProblem, files, isFileName, unusedName, writeFile } from "./files";
+import { currentFile, deleteFile, fileNote, fileProblem, files, isFileName, unusedName, writeFile } from "./files";
+import { upload } from "./uploads";
+
+/** More files are chosen from a list. */
+const TABS_MAX = 4;
 
 export default function EditorPane() {
   const names = [...files.value.keys()];
@@ -32,13 +36,27 @@ export default function EditorPane() {
   return (
     <section class="pane editor-pane" aria-label={t("Editor", "エディター")}>
       <div class="pane-bar">
-        <div class="file-tabs" ref={tabs}>
-          {names.map((each) => (
-            <button key={each} type="button" class="tab" aria-pressed={each === name} onClick={() => openFile(each)}>
-              {each}
-            </button>
-          ))}
-        </div>
+        {names.length > TABS_MAX ? (
+          <select
+            aria-label={t("File", "ファイル")}
+            value={name}
+            onChange={(event) => openFile(event.currentTarget.value)}
+          >
+            {names.toSorted().map((each) => (
+              <option key={each} value={each}>
+                {each}
+              </option>
+            ))}
+          </select>
+        ) : (
+          <div class="file-tabs" ref={tabs}>
+            {names.map((each) => (
+              <button key={each} type="button" class="tab" aria-pressed={each === name} onClick={() => openFile(each)}>
+                {each}
+              </button>
+            ))}
+          </div>
+        )}
         <IconButton icon="plus" label={t("New file", "新しいファイル")} onClick={() => setDialog("new")} />
         {name && (
           <span class="buttons">
@@ -61,13 +79,18 @@ export default function EditorPane() {
           {problem}
         </p>
       )}
+      {fileNote.value && (
+        <p class="callout" role="status">
+          {fileNote.value}
+        </p>
+      )}
       {name ? (
         <Code key={name} label={name} text={files.value.get(name) ?? ""} onChange={save} />
       ) : (
         <Empty icon="file" title={t("No files yet", "ファイルはまだありません")}>
           {t(
-            "Add one with +. The terminal reads it with kubectl apply -f FILE.",
-            "+ でファイルを追加します。ターミナルから kubectl apply -f ファイル名 で読み込めます。",
+            "Add one with +, or drop files or a folder here. The terminal reads it with kubectl apply -f FILE.",
+            "+ で追加するか、ファイルやフォルダーをドロップします。ターミナルから kubectl apply -f ファイル名 で読み込めます。",
           )}
         </Empty>
       )}
@@ -118,7 +141,18 @@ function NewFile({ onClose }: { onClose(): void }) {
           </button>
         </form>
       </div>
-      <p class="muted">{t("Use letters, digits and _ . -", "文字、数字、_ . - を使用できます。")}</p>
+      <p class="muted">{t("Use letters, digits and _ . - /", "文字、数字、_ . - / を使用できます。")}</p>
+      <label class="stack">
+        {t("Or add files from this device", "または、この端末のファイルを追加")}
+        <input
+          type="file"
+          multiple
+          onChange={(event) => {
+            upload([...(event.currentTarget.files ?? [])].map((file) => [file.name, file]));
+            onClose();
+          }}
+        />
+      </label>
     </Dialog>
   );
 }

@@ -4,8 +4,8 @@ import { stored } from "../lib/storage";
 import { count, t } from "../lib/text";
 
 /** The same bounds are in `kajitori/dashboard/commands.py`. */
-const FILES_MAX = 64;
-const CHARACTERS_MAX = 500_000;
+export const FILES_MAX = 1000;
+export const CHARACTERS_MAX = 1_000_000;
 
 const isEntry = (each: unknown) =>
   Array.isArray(each) && each.length === 2 && each.every((part) => typeof part === "string");
@@ -15,14 +15,23 @@ export const files = computed<ReadonlyMap<string, string>>(() => new Map(entries
 export const currentFile = stored("file", "", (value) => typeof value === "string");
 /** Why the last write was rejected; empty if it was not. */
 export const fileProblem = signal("");
+/** What the last upload did. */
+export const fileNote = signal("");
 
 export function isFileName(name: string): boolean {
-  return /^[\p{L}\p{N}_][\p{L}\p{N}_.-]{0,99}$/u.test(name);
+  return name.split("/").every((part) => /^[\p{L}\p{N}_][\p{L}\p{N}_.-]{0,99}$/u.test(part));
 }
 
 /** Returns whether the text was kept. Otherwise `fileProblem` has the reason. */
 export function writeFile(name: string, text: string): boolean {
-  const changed = [...new Map(entries.peek()).set(name, text)];
+  return (files.peek().get(name) === text && !fileProblem.peek()) || writeFiles([[name, text]]);
+}
+
+/** Keeps all of them, or none. */
+export function writeFiles(texts: [name: string, text: string][]): boolean {
+  const name = `${texts[0]?.[0]}${texts.length > 1 ? ", …" : ""}`;
+  const changed = [...new Map([...entries.peek(), ...texts])];
+  fileNote.value = "";
   const characters = changed.reduce((sum, [, each]) => sum + each.length, 0);
   const fits = changed.length <= FILES_MAX && characters <= CHARACTERS_MAX;
   if (fits) entries.value = changed;
@@ -41,8 +50,8 @@ export function deleteFile(name: string): void {
 }
 
 /** `app.yaml`, or `app-2.yaml` if that exists. */
-export function unusedName(name: string): string {
+export function unusedName(name: string, taken: { has(name: string): boolean } = files.peek()): string {
   let found = name;
-  for (let number = 2; files.peek().has(found); number++) found = name.replace(/(\.[^.]*)?$/, `-${number}$1`);
+  for (let number = 2; taken.has(found); number++) found = name.replace(/(\.[^./]*)?$/, `-${number}$1`);
   return found;
 }

@@ -59,12 +59,19 @@ export function Prompt({ session, input }: { session: Session; input: RefObject<
     return true;
   }
 
+  /** On an empty line, Tab moves the focus as usual. */
+  function complete(box: HTMLTextAreaElement): boolean {
+    if (box.value) session.complete(box);
+    return box.value !== "";
+  }
+
   /** Returns whether the key was used. */
   function press(event: KeyboardEvent, box: HTMLTextAreaElement): boolean {
     if (event.isComposing || event.keyCode === COMPOSING || event.shiftKey || event.altKey || event.metaKey) {
       return false;
     }
     if (event.key === "Enter") return enter(box);
+    if (event.key === "Tab") return complete(box);
     if (event.key === "ArrowUp" || event.key === "ArrowDown") return browse(box, event.key === "ArrowUp" ? 1 : -1);
     return event.ctrlKey && pressWithControl(event, box);
   }

@@ -1,2 +1,8 @@
+import { fetchManifest } from "./download";
+import { editFile } from "./edit-dialog";
+
 /** What a command can ask of the page, with `Context.ask`. The signal fires when the command ends. */
-export const requests: Record<string, (params: never, abort: AbortSignal) => Promise<unknown>> = {};
+export const requests: Record<string, (params: never, abort: AbortSignal) => Promise<unknown>> = {
+  edit: editFile,
+  fetch: fetchManifest,
+};

@@ -50,14 +50,29 @@ interface Message {
   name?: string;
   params?: unknown;
   exit?: number;
+  completion?: Completion;
+}
+
+interface Completion {
+  /** The text before the cursor, which ends with `word`. */
+  line: string;
+  word: string;
+  candidates: string[];
 }
 
 let lastId = 0;
+const workspace = () => ({
+  files: Object.fromEntries(files.value),
+  namespace: oneNamespace(),
+  language: language.value,
+});
 
 export class Session {
   readonly id = ++lastId;
   readonly entries = signal<Entry[]>([]);
   readonly draft = signal("");
+  /** What Tab offered for a draft. */
+  readonly choices = signal({ draft: "", words: [] as string[] });
   readonly running = signal<AbortController | null>(null);
   /** The prompt of a running program that waits for a line. */
   readonly reading = signal<string | null>(null);
@@ -74,6 +89,7 @@ export class Session {
   private readonly interpreter = new Interpreter((engine) => this.send({ engine }));
   /** What `entries` shows after the next `render`. */
   private printed: Entry[] = [];
+  private completing: HTMLTextAreaElement | undefined;
   private timer = 0;
   private command = "";
 
@@ -97,13 +113,27 @@ export class Session {
       this.command = text;
       this.running.value = new AbortController();
       this.interpreter.start();
-      this.send({
-        run: text,
-        files: Object.fromEntries(files.value),
-        namespace: oneNamespace(),
-        language: language.value,
-      });
+      this.send({ run: text, ...workspace() });
     }
+  }
+
+  /** The Tab key. */
+  complete(box: HTMLTextAreaElement): void {
+    if (this.running.value) return;
+    this.completing = box;
+    this.send({ complete: box.value.slice(0, box.selectionStart), ...workspace() });
+  }
+
+  /** Adds what all candidates share, and lists them. */
+  private insertCompletion({ line, word, candidates }: Completion): void {
+    const box = this.completing;
+    let [shared] = candidates;
+    if (!box || !shared || box.value.slice(0, box.selectionStart) !== line) return;
+    for (const each of candidates) while (!each.startsWith(shared)) shared = shared.slice(0, -1);
+    if (candidates.length === 1 && !/[/=]$|^-[^=]*$/.test(shared)) shared += " ";
+    box.setRangeText(shared.slice(word.length), line.length, line.length, "end");
+    this.draft.value = box.value;
+    this.choices.value = { draft: box.value, words: candidates.length > 1 ? candidates : [] };
   }
 
   /** An empty text is Ctrl-D. */
@@ -158,6 +188,7 @@ export class Session {
     const { engine, ask, prompt, exit } = message;
     if (engine) this.interpreter.send(engine);
     if (ask) void this.answer(message);
+    if (message.completion) this.insertCompletion(message.completion);
     this.show(message);
     if (exit) this.noteLookalike(this.command);
     if (prompt === undefined && exit === undefined) return;

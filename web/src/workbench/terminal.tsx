@@ -9,6 +9,7 @@ import { Session } from "./session";
 
 /** Each has a Web Worker for its shell. */
 const SESSIONS_MAX = 3;
+const CHOICES_MAX = 50;
 const NEAR_END_PX = 40;
 
 const current = signal(new Session());
@@ -51,6 +52,7 @@ export default function TerminalPane() {
   });
   // Reading the draft renders the pane for each key, which scrolls the prompt into view.
   const draft = session.draft.value;
+  const choices = session.choices.value.draft === draft ? session.choices.value.words : [];
   // biome-ignore lint/correctness/useExhaustiveDependencies: these values are the triggers
   useLayoutEffect(() => {
     follows.current = true;
@@ -89,6 +91,16 @@ export default function TerminalPane() {
               {t("Stop", "停止")}
             </button>
           )}
+          <button
+            type="button"
+            class="tab-key"
+            onClick={() => {
+              if (input.current) session.complete(input.current);
+              choose(session);
+            }}
+          >
+            Tab
+          </button>
           <button type="button" onClick={() => session.clear()}>
             {t("Clear", "クリア")}
           </button>
@@ -107,8 +119,8 @@ export default function TerminalPane() {
         {session.entries.value.length === 0 && (
           <p class="hint">
             {t(
-              "Try kubectl get nodes, or help for all commands. ↑ recalls a command, and Shift+Enter starts a new line.",
-              "kubectl get nodes を試してみましょう。help でコマンドの一覧、↑ で履歴を表示し、Shift+Enterで改行します。",
+              "Try kubectl get nodes, or help for all commands. Tab completes, ↑ recalls a command, and Shift+Enter starts a new line.",
+              "kubectl get nodes を試してみましょう。help でコマンドの一覧、↑ で履歴を表示します。Tabで補完、Shift+Enterで改行します。",
             )}
           </p>
         )}
@@ -121,6 +133,12 @@ export default function TerminalPane() {
           ))}
         </div>
         <Prompt session={session} input={input} />
+        <p class="hint choices" aria-live="polite">
+          {choices.slice(0, CHOICES_MAX).map((word) => (
+            <span key={word}>{word}</span>
+          ))}
+          {choices.length > CHOICES_MAX && "…"}
+        </p>
       </div>
     </section>
   );

@@ -16,7 +16,7 @@ _ACCESS_MODES = {
 }
 
 
-def _access_modes(modes: Sequence[str]) -> str:
+def access_modes(modes: Sequence[str]) -> str:
     return ",".join(short for mode, short in _ACCESS_MODES.items() if mode in modes)
 
 
@@ -38,7 +38,7 @@ CLAIM = (
     column("Status", _phase),
     column("Volume", "spec.volumeName"),
     column("Capacity", lambda obj: _when_bound(obj, at(obj, "status.capacity", {}).get("storage", "0"))),
-    column("Access Modes", lambda obj: _when_bound(obj, _access_modes(at(obj, "status.accessModes", ())))),
+    column("Access Modes", lambda obj: _when_bound(obj, access_modes(at(obj, "status.accessModes", ())))),
     column("StorageClass", _storage_class_of),
     column("VolumeAttributesClass", "spec.volumeAttributesClassName", default=UNSET),
     AGE,
@@ -54,7 +54,7 @@ def _claim_of(volume: Object) -> str:
 VOLUME = (
     NAME,
     column("Capacity", lambda obj: at(obj, "spec.capacity", {}).get("storage", "0")),
-    column("Access Modes", lambda obj: _access_modes(at(obj, "spec.accessModes", ()))),
+    column("Access Modes", lambda obj: access_modes(at(obj, "spec.accessModes", ()))),
     column("Reclaim Policy", "spec.persistentVolumeReclaimPolicy"),
     column("Status", _phase),
     column("Claim", _claim_of),

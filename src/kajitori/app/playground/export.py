@@ -5,6 +5,7 @@
     static-HASH/      the dashboard and Kajitori
     lessons/          a teacher's lessons, and `index.txt` with their file names
     images.yaml       a teacher's images
+    files/            a teacher's files, which `files.txt` lists
     licenses.txt
     .nojekyll         keeps GitHub Pages from turning lessons in Markdown into HTML
 
@@ -31,6 +32,7 @@ from kajitori.app.playground import contents
 from kajitori.app.playground.bytecode import compiled
 from kajitori.app.playground.contents import Files, of_npm_package, unzipped, used
 from kajitori.app.playground.downloads import APSW, NUMPY, PYODIDE, PYTHON, RE2JS, fetched
+from kajitori.app.playground.teacher_files import FILE_INDEX, read_teacher_files
 from kajitori.configuration.section import BadConfiguration
 from kajitori.dashboard.assets import STATIC
 from kajitori.kit.errors import CommandError
@@ -38,6 +40,7 @@ from kajitori.kit.files import replace_file
 from kajitori.learn.containers.images import FILE as IMAGES
 from kajitori.learn.containers.images import read_images
 from kajitori.learn.course.catalogue import lesson_files, read_lessons
+from kajitori.learn.course.pictures import read_pictures
 
 POLICY = (
     "default-src 'none'",
@@ -46,7 +49,7 @@ POLICY = (
     "script-src 'self' 'wasm-unsafe-eval'",
     "worker-src 'self' blob:",
     "style-src 'self' 'unsafe-inline'",
-    "img-src 'self'",
+    "img-src 'self' data:",
     "connect-src 'self'",
     "require-trusted-types-for 'script'",
     "trusted-types worker",
@@ -57,12 +60,12 @@ _FOLDER = re.compile(r"(runtime|static)-[0-9a-f]{12}")
 _LICENCE = re.compile(r"(^|/)[^/]*(LICEN[CS]E|NOTICE)[^/]*$")
 
 
-def export(directory: Path, lessons: Sequence[Path] = (), images: Path | None = None) -> int:
-    """Returns the size of the site. Without `lessons` or `images`, earlier ones stay. Raises CommandError."""
+def export(directory: Path, lessons: Sequence[Path] = (), images: Path | None = None, home: Path | None = None) -> int:
+    """Returns the size of the site. Without `lessons`, `images` or `home`, earlier ones stay. Raises CommandError."""
     try:
         _check_destination(directory)
-        files = site(lessons, images)
-        for name, given in ((LESSON_INDEX, lessons), (IMAGES, images)):
+        files = site(lessons, images, home)
+        for name, given in ((LESSON_INDEX, lessons), (IMAGES, images), (FILE_INDEX, home)):
             if not given and (directory / name).exists():
                 del files[name]
         # A visitor gets the old page or the new one: it is written last, and the old one's files go after that.
@@ -87,10 +90,15 @@ def _check_destination(directory: Path) -> None:
 def _lessons(paths: Sequence[Path]) -> Files:
     try:
         given = dict(lesson_files(paths))
-        files = {each.name + each.file.suffix: given[each.file] for each in read_lessons(given.items())}
+        lessons = read_lessons(given.items())
     except BadConfiguration as error:
         raise CommandError(str(error)) from error
+    files = {each.name + each.file.suffix: given[each.file] for each in lessons}
     index = "".join(f"{line}\n" for line in ("# The lessons in this directory, one file name on each line.", *files))
+    for lesson in lessons:
+        for name, content in read_pictures(lesson).items():
+            if files.setdefault(name, content) != content:
+                raise CommandError(f"{lesson.file}: another lesson has a different picture named {name}: rename one")
     return {f"lessons/{name}": content for name, content in files.items()} | {LESSON_INDEX: index.encode()}
 
 
@@ -104,9 +112,9 @@ def _images(path: Path | None) -> bytes:
     return content
 
 
-def site(lessons: Sequence[Path] = (), images: Path | None = None) -> Files:
+def site(lessons: Sequence[Path] = (), images: Path | None = None, home: Path | None = None) -> Files:
     """All files by their paths, with `index.html` last. Raises CommandError and OSError."""
-    taught = _lessons(lessons) | {IMAGES: _images(images)}
+    taught = _lessons(lessons) | {IMAGES: _images(images)} | read_teacher_files(home)
     pyodide, re2js = of_npm_package(fetched(PYODIDE)), of_npm_package(fetched(RE2JS))
     wheels = unzipped(fetched(NUMPY)) | unzipped(fetched(APSW))
     stdlib = compiled(used(unzipped(pyodide["python_stdlib.zip"])), "Python", pyodide)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from http import HTTPStatus
 from pathlib import Path, PurePosixPath
+from urllib.parse import unquote
 
 from kajitori.app.commands.dashboard import listen
 from kajitori.app.playground.contents import Files
@@ -32,11 +33,12 @@ def serve(
     browser: bool,
     lessons: Sequence[Path] = (),
     images: Path | None = None,
+    home: Path | None = None,
 ) -> None:
     """Returns after SIGINT or SIGTERM. Raises CommandError."""
     with listen(port) as listener:
         try:
-            files = site(lessons, images)
+            files = site(lessons, images, home)
         except OSError as error:
             raise CommandError(f"cannot build the playground: {error}") from error
         event_loop.run(_serve(files, listener, show_url, browser and has_desktop()))
@@ -63,7 +65,7 @@ async def _serve(files: Files, listener: socket.socket, show_url: Callable[[str]
 
 
 def _response(files: Files, request: Request) -> Response:
-    name = request.path.removeprefix("/") or "index.html"
+    name = unquote(request.path).removeprefix("/") or "index.html"
     if request.method != "GET" or name not in files:
         return Response(b"there is no such file\n", "text/plain", HTTPStatus.NOT_FOUND, _HEADERS)
     text = {".html": "text/html", **MEDIA_TYPES}.get(PurePosixPath(name).suffix)

@@ -27,6 +27,13 @@ _EXAMPLES = (
 @click.option("--port", type=click.IntRange(0, 65535), metavar="PORT", help=f"Port on 127.0.0.1. [default: {PORT}]")
 @click.option("--no-browser", is_flag=True, help="Only print the URL.")
 @lessons_option
+@click.option(
+    "--files",
+    "home",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    metavar="DIR",
+    help="Give each learner the text files of a directory.",
+)
 @click.option("--images", type=_FILE, metavar="FILE", help="Add the images that a YAML file describes.")
 @click.option(
     "--transcript",
@@ -41,6 +48,7 @@ def playground(
     no_browser: bool,
     lessons: tuple[Path, ...],
     images: Path | None,
+    home: Path | None,
     transcript: tuple[Path, Path] | None,
 ) -> None:
     """Run a cluster and its lessons in a browser tab.
@@ -58,11 +66,18 @@ def playground(
     elif directory is None:
         from kajitori.app.playground.serving import serve
 
-        serve(PORT if port is None else port, click.echo, browser=not no_browser, lessons=lessons, images=images)
+        serve(
+            PORT if port is None else port,
+            click.echo,
+            browser=not no_browser,
+            lessons=lessons,
+            images=images,
+            home=home,
+        )
     elif port is not None or no_browser:
         raise click.UsageError("--export serves nothing, so it takes neither --port nor --no-browser")
     else:
         from kajitori.app.playground.export import export
 
-        size_bytes = export(directory, lessons, images)
+        size_bytes = export(directory, lessons, images, home)
         click.echo(f"Wrote the playground to {directory} ({size_bytes / 1e6:.1f} MB). Publish it with any file server.")

@@ -52,7 +52,7 @@ class ApiListener:
 
     def __init__(self, server: ApiServer, clock: Clock) -> None:
         self._server = server
-        self._tokens = _Authenticator(Keyring(()), [CLUSTER_ISSUER], [CLUSTER_ISSUER], server.objects, clock)
+        self.tokens = _Authenticator(Keyring(()), [CLUSTER_ISSUER], [CLUSTER_ISSUER], server.objects, clock)
 
     async def __call__(self, request: Request) -> Response:
         if request.method == CONNECT or request.url.scheme != "https":
@@ -60,7 +60,7 @@ class ApiListener:
         user = ANONYMOUS
         if token := request.headers.get("authorization", "").removeprefix("Bearer").strip():
             try:
-                found = await self._tokens.authenticate(token)
+                found = await self.tokens.authenticate(token)
             except Unauthorized:
                 found = None
             if found is None:

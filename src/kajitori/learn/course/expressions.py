@@ -13,21 +13,13 @@ from kajitori.api.cel.errors import EvaluationError
 from kajitori.api.cel.json_values import plain
 from kajitori.api.cel.kubernetes import kubernetes_environment
 from kajitori.api.cel.program import Program, compile
-from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.registry import BUILTIN
 
-_PLURALS = ("deployments", "replicasets", "statefulsets", "daemonsets", "jobs", "cronjobs", "poddisruptionbudgets")
-KINDS = {
-    each.plural: each
-    for each in (
-        *(core.POD, core.SERVICE, core.CONFIG_MAP, core.PERSISTENT_VOLUME_CLAIM, core.NODE),
-        *(discovery.ENDPOINT_SLICE, networking.INGRESS, networking.NETWORK_POLICY),
-        *(each for each in BUILTIN if each.plural in _PLURALS and each.version == "v1"),
-        *(each for each in BUILTIN if each.api_version == "autoscaling/v2"),
-    )
-}
-"""Variables that map the names of objects to the objects."""
-VARIABLES = (*KINDS, "readyPods", "responses", "remembered", "etcd")
+_STABLE = [each for each in BUILTIN if "list" in each.verbs and each.version[1:].isdigit()]
+KINDS = {each.plural: each for each in sorted(_STABLE, key=lambda each: (not each.group, each.version))}
+"""Variables that map the names of objects to the objects. The core group wins, and then the newest version."""
+VARIABLES = ("objects", "readyPods", "responses", "allowed", "remembered", "etcd")
+_OTHER_KIND = re.compile(r"""\bobjects\s*(?:\[\s*["']([\w.-]+)["']|\.(\w+))""")
 _PLACEHOLDER = re.compile(r"\{\{ (.+?) \}\}")
 
 
@@ -38,7 +30,12 @@ class Expression:
     @cached_property
     def program(self) -> Program:
         """Raises CompileError."""
-        return compile(self.source, kubernetes_environment(dict.fromkeys(VARIABLES, types.DYN)))
+        return compile(self.source, kubernetes_environment(dict.fromkeys((*KINDS, *VARIABLES), types.DYN)))
+
+    @property
+    def other_kinds(self) -> list[str]:
+        """The keys that it reads from `objects`, such as `widgets.example.com`."""
+        return ["".join(each) for each in _OTHER_KIND.findall(self.source)]
 
     def value(self, variables: Mapping[str, Any]) -> Any:
         """As JSON. Raises EvaluationError, also for an object or field that does not exist."""
@@ -65,3 +62,7 @@ class Template:
 
     def text(self, variables: Mapping[str, Any]) -> str:
         return _PLACEHOLDER.sub(lambda found: self.expressions[found[1]].text(variables) or "…", self.source)
+
+    def example(self, value: str) -> str:
+        """The text if each expression had this value."""
+        return _PLACEHOLDER.sub(value, self.source)

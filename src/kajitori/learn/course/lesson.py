@@ -20,6 +20,7 @@ API_VERSION = "course.kajitori.io/v1"
 LANGUAGES = ("en", "ja")
 PAGES = ("overview", "resources", "history", "why", "etcd")
 BYTES_MAX, STEPS_MAX, CHECKS_MAX = 256 << 10, 30, 10
+_ACCESS = ("serviceAccount", "verb", "resource")
 _NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,48}[a-z0-9])?").fullmatch
 _FILE_NAME = re.compile(r"\w[\w.-]{0,99}").fullmatch
 
@@ -29,12 +30,16 @@ Text = Mapping[str, str]
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """With `url`, the expression also gets its `responses`. With `is_input`, the learner has to enter its value."""
+    """With `is_input`, the learner has to enter the expression's value."""
 
     text: Text
     expression: Expression
-    url: str = ""
+    url: Template | None = None
+    """Gives the expression `responses`. The pod `sender` sends the request, or else the terminal."""
     is_input: bool = False
+    sender: str = ""
+    access: Mapping[str, str] = field(default_factory=dict)
+    """`serviceAccount`, `verb` and `resource`. Gives the expression `allowed`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,6 +57,9 @@ class Step:
 
     def placed_expressions(self) -> Iterator[tuple[str, Expression]]:
         yield from ((f"checks[{number}]", check.expression) for number, check in enumerate(self.checks))
+        for number, check in enumerate(self.checks):
+            if check.url:
+                yield from ((f"checks[{number}].url", each) for each in check.url.expressions.values())
         yield from (("solution", each) for each in self.solution.expressions.values())
         if self.remember:
             yield "remember", self.remember
@@ -66,6 +74,7 @@ class Lesson:
     page: str
     nodes: int
     etcd: int
+    containers: bool
     setup: tuple[Object, ...]
     pod_rules: tuple[Object, ...]
     file: Path = field(compare=False)
@@ -102,6 +111,8 @@ def _compiled(lesson: Lesson) -> Lesson:
                 raise BadConfiguration(f"{place}: {expression.source!r}: {str(error).splitlines()[0]}") from None
             if "responses" in uses and all(each is not expression for each in with_url):
                 raise BadConfiguration(f"{place}: only a check with a `url` can use `responses`")
+            if "allowed" in uses and not any(each.access and each.expression is expression for each in step.checks):
+                raise BadConfiguration(f"{place}: only a check with `access` can use `allowed`")
             if "remembered" in uses and not any(each.remember for each in lesson.steps[:number]):
                 raise BadConfiguration(f"{place}: `remembered` needs an earlier step with `remember`")
             if "etcd" in uses and not lesson.etcd:
@@ -127,7 +138,8 @@ def _lesson(file: Path, fields: Object) -> Lesson:
     if not _NAME(name := top.text("name", required=True)):
         rule = "must have 1 to 50 lower-case letters, digits and inner hyphens"
         raise top.error("name", f"{name!r}: {rule}: write, for example, `name: my-lesson`")
-    steps, requires = tuple(map(_step, top.sections("steps"))), top.section("requires").only("nodes", "etcd")
+    steps = tuple(map(_step, top.sections("steps")))
+    requires = top.section("requires").only("nodes", "etcd", "containers")
     if not 1 <= len(steps) <= STEPS_MAX:
         raise top.error("steps", f"must have 1 to {STEPS_MAX} steps")
     for number in ("nodes", "etcd"):
@@ -141,6 +153,7 @@ def _lesson(file: Path, fields: Object) -> Lesson:
         page=top.text("page", "overview", one_of=PAGES),
         nodes=requires.number("nodes", 1),
         etcd=requires.number("etcd", 0),
+        containers=requires.flag("containers"),
         setup=tuple(map(_object, top.sections("setup"))),
         pod_rules=tuple(map(_pod_rule, top.sections("pods"))),
         file=file,
@@ -191,24 +204,37 @@ def _step(section: Section) -> Step:
         solution=Template(section.text("solution").strip()),
         remember=Expression(section.text("remember")) if section.has("remember") else None,
         files={name: files.text(name) for name in files.fields},
-        traffic=_url(section, "traffic"),
+        traffic=_parse_url(section, "traffic", section.text("traffic")),
         load=load,
         scoring={name: scoring.text(name, required=True) for name in ("start", "solution") if section.has("scoring")},
     )
 
 
 def _check(section: Section) -> Check:
-    section.only("text", "expression", "input", "url")
+    section.only("text", "expression", "input", "url", "from", "access")
     if section.has("expression") == section.has("input"):
         raise section.error(
             "", "needs either `expression`, which must become true, or `input`, which the learner enters"
         )
     source = section.text("input" if section.has("input") else "expression", required=True)
-    return Check(_text(section, "text"), Expression(source), _url(section, "url"), section.has("input"))
+    if section.has("from") and not section.has("url"):
+        raise section.error("from", "names the pod that sends a request: add its `url`")
+    url = Template(section.text("url")) if section.has("url") else None
+    if url:
+        _parse_url(section, "url", url.example("1"))
+    access = section.section("access").only(*_ACCESS)
+    return Check(
+        text=_text(section, "text"),
+        expression=Expression(source),
+        url=url,
+        is_input=section.has("input"),
+        sender=section.text("from"),
+        access={name: access.text(name, required=True) for name in _ACCESS if section.has("access")},
+    )
 
 
-def _url(section: Section, name: str) -> str:
+def _parse_url(section: Section, name: str, text: str) -> str:
     try:
-        return HttpRequest.of(section.text(name)).url if section.has(name) else ""
+        return HttpRequest.of(text).url if section.has(name) else ""
     except WhyError as error:
         raise section.error(name, str(error)) from None

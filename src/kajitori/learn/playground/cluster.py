@@ -69,7 +69,8 @@ async def running(
     await server.start()
     manager, binder, kubelets = (LocalClient(server, component=n) for n in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR))
     loops = ControllerManager(manager, clock, chosen(Choice()), settings=Settings(root_ca_pem=_NO_CA))
-    fabric = Fabric(server.objects, kubelets, ApiListener(server, clock))
+    listener = ApiListener(server, clock)
+    fabric = Fabric(server.objects, kubelets, listener)
     volumes = storage.volumes if isinstance(storage, SavedStorage) else dict[str, str]()
     containers = ContainerNodes(
         fabric, kubelets, loops.cache, clock, engine or NodeEngine(), table or images.Registry(), volumes
@@ -77,7 +78,12 @@ async def running(
     security = wiring.SecurityConfig(None, "10.89.0.1", simulation=partial(PlaygroundKubelets, containers, clock))
     guard = wiring.build(security, server.objects, registry, clock)
     tokens = TokenRequests(server.objects, HmacIssuer(), security.audiences, clock, guard.access.authorizer)
-    guard.handlers = {**guard.handlers, **tokens.handlers(), **PlaygroundProxies(fabric).handlers()}
+    guard.access.authenticator.use([listener.tokens])
+    guard.handlers = {
+        **guard.handlers,
+        **tokens.handlers(),
+        **PlaygroundProxies(fabric).handlers(),
+    }
     server.install(guard.extension)
     await guard.start()
     profile = Profile().with_plugins(scoring := LearnerScore())

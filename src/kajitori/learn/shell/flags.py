@@ -98,6 +98,17 @@ def _check(spelling: str, kind: str, value: str) -> None:
     raise FlagError(f'invalid argument {quoted(value)} for "{spelling}" flag: {reason}')
 
 
+def long_names(declared: str) -> list[str]:
+    return [f"--{each[2]}" for each in _DECLARATION.finditer(declared) if len(each[2]) > 1]
+
+
+def takes_value(declared: str, word: str) -> bool:
+    """Whether the word is a flag whose value is the next word."""
+    return any(
+        word in (f"-{each[1]}", f"--{each[2]}") and each[3] in ("=", "#") for each in _DECLARATION.finditer(declared)
+    )
+
+
 def spellings(declared: str) -> list[str]:
     """The flags as a help text shows them."""
     shown = {"": "", "=": "=TEXT", "#": "=NUMBER", "?": "[=TEXT]"}

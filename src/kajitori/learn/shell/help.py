@@ -4,10 +4,18 @@ import textwrap
 
 from kajitori.kit.tables import aligned
 from kajitori.learn.shell.call import Call, Context
+from kajitori.learn.shell.suggestions import suggest
 
-_EDITOR = "press Editor, below the terminal", "ターミナルの下の「エディター」を使ってください"
+_JAPANESE = {
+    "kubectl": "クラスターを操作する。コマンドの一覧は`kubectl help`",
+    "k": "kubectlの短縮形",
+    "kajitori": "`kajitori why`で障害の原因を、`kajitori history`で変更履歴を調べる",
+    "minikube": "チュートリアルに出てくる`minikube ip`と`minikube service`",
+    "vi": "ページ上でファイルを編集する。vimやnanoでも同じ",
+    "help": "プログラムを一覧表示する",
+    "curl": "ServiceやPod、Ingress、転送したポートにリクエストを送る",
+}
 _FIXES = {
-    **dict.fromkeys(("vi", "vim", "nano", "emacs", "code"), _EDITOR),
     "sudo": ("enter the command without it", "sudoを付けずに入力してください"),
     "$": ("it stands for the prompt, so enter the command without it", "$はプロンプトなので、付けずに入力してください"),
 }
@@ -16,12 +24,17 @@ _ANY = "`help` lists those that are", "使えるコマンドは`help`で確認�
 
 def missing_program(context: Context, name: str) -> str:
     problem = context.text("this command is not available here; ", "このコマンドはここでは使えません。")
-    return f"sh: {name}: {problem}{context.text(*_FIXES.get(name, _ANY))}"
+    question = "" if name in _FIXES else suggest(context, name, context.programs)
+    return f"sh: {name}: {problem}{context.text(*_FIXES.get(name, _ANY))}\n{question}".rstrip()
 
 
 async def run(call: Call) -> int:
     programs = call.context.programs
-    rows = aligned((name, program.summary) for name, program in programs.items() if program.summary)
+    rows = aligned(
+        (name, call.context.text(program.summary, _JAPANESE.get(name, program.summary)))
+        for name, program in programs.items()
+        if program.summary
+    )
     others = textwrap.wrap(" ".join(sorted(name for name, program in programs.items() if not program.summary)), 80)
     syntax = call.context.text(
         "The syntax is that of bash. The home directory has the editor's files.",

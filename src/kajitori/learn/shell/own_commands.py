@@ -15,15 +15,11 @@ from kajitori.history.objects import Selection, object_history, recent_changes
 from kajitori.history.reading import NoJournal
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.flags import Flags, spellings
+from kajitori.learn.shell.suggestions import suggest
 from kajitori.learn.shell.utilities import options
-from kajitori.why import traffic
-from kajitori.why.access import explain_request
-from kajitori.why.arguments import BadArguments, checked_request, connection, kind_and_name
+from kajitori.why.arguments import BadArguments
 from kajitori.why.explanation import WhyError
-from kajitori.why.manifests import explain_manifests
-from kajitori.why.objects import explain_object
-from kajitori.why.scan import scan
-from kajitori.why.text import render, render_scan
+from kajitori.why.questions import Question, respond
 from kajitori.why.view import View
 
 _SHARED = "n,namespace= A,all-namespaces o,output= h,help"
@@ -36,20 +32,33 @@ _USAGE = """Usage:
   kajitori history [KIND/NAME | KINDS...]                Show who changed objects, and when
   kajitori kubectl ...                                   The same as kubectl
 """
+_USAGE_JA = """使い方:
+  kajitori why [KIND/NAME | URL | can-i VERB RESOURCE]   障害の根本原因と直し方を調べる
+  kajitori history [KIND/NAME | KINDS...]                誰がいつオブジェクトを変更したかを表示する
+  kajitori kubectl ...                                   kubectlと同じ
+"""
 
 
 async def run(call: Call) -> int:
     name, *arguments = call.arguments or ["--help"]
+    usage = call.context.text(_USAGE, _USAGE_JA)
     if name == "kubectl":
         return await call.context.programs[name].run(replace(call, arguments=arguments))
     if name in ("help", "-h", "--help"):
-        call.out(_USAGE)
+        call.out(usage)
         return 0
     if name not in _FLAGS:
-        raise Failure(f"Error: the command `kajitori {name}` is not available here\n{_USAGE}", 2)
+        problem = call.context.text(
+            f"the command `kajitori {name}` is not available here", f"`kajitori {name}`はここでは使えません"
+        )
+        raise Failure(f"Error: {problem}\n{suggest(call.context, name, _FLAGS) or usage}", 2)
     flags = options(f"kajitori {name}", _FLAGS[name], arguments)
     if flags.is_on("help"):
-        call.out(f"{_USAGE}\nFlags of {name}:\n" + "".join(f"  {each}\n" for each in spellings(_FLAGS[name])))
+        call.out(
+            usage
+            + call.context.text(f"\nFlags of {name}:\n", f"\n{name}のフラグ:\n")
+            + "".join(f"  {each}\n" for each in spellings(_FLAGS[name]))
+        )
         return 0
     try:
         _choose(flags, "output", ("text", "json"))
@@ -68,46 +77,26 @@ def _choose(flags: Flags, name: str, values: Sequence[str]) -> None:
 
 
 async def _why(call: Call, flags: Flags) -> tuple[str, Object, int]:
-    words, to, protocol, user = flags.words, flags.text("to"), flags.text("protocol").upper(), flags.text("as")
-    given, everywhere = flags.text("namespace"), flags.is_on("all-namespaces")
-    request = checked_request(
-        words,
+    context = call.context
+    question = Question(
+        words=flags.words,
         has_files="filename" in flags,
-        to=to,
-        protocol=protocol,
-        user=user,
-        namespace=given,
-        all_namespaces=everywhere,
+        to=flags.text("to"),
+        protocol=flags.text("protocol").upper(),
+        user=flags.text("as"),
+        namespace=flags.text("namespace"),
+        all_namespaces=flags.is_on("all-namespaces"),
     )
-    if protocol not in ("", "TCP", "UDP", "SCTP"):
+    if question.protocol not in ("", "TCP", "UDP", "SCTP"):
         raise BadArguments("--protocol must be one of TCP, UDP, SCTP")
-    if user and not request:
-        raise BadArguments("--as without can-i is not available here")
-    view, namespace = View(call.context.client, call.context.clock), given or call.context.namespace
-    if to:
-        source, (place, name), port = connection(words, to)
-        chain = await traffic.follow_connection(
-            view, (namespace, source), (place or namespace, name), port, protocol or "TCP"
+    if question.user and not question.request:
+        raise BadArguments(
+            context.text("--as without can-i is not available here", "ここでは--asはcan-iでのみ使えます")
         )
-        text, document = chain.text(), chain.document()
-    elif len(words) == 1 and "://" in words[0] and not request:
-        chain = await traffic.follow_url(view, words[0], namespace)
-        text, document = chain.text(), chain.document()
-    elif "filename" in flags:
-        found = await explain_manifests(view.client, await _objects(call, flags), namespace)
-        text = "\n\n".join(map(render, found))
-        document = {"ok": all(each.ok for each in found), "items": [each.document() for each in found]}
-    elif request:
-        own = replace(request, user=user, namespace="" if everywhere else namespace)
-        one = await explain_request(view, request if request.user else own)
-        text, document = render(one), one.document()
-    elif words:
-        one = await explain_object(view, *kind_and_name(words), namespace)
-        text, document = render(one), one.document()
-    else:
-        result = await scan(view, "" if everywhere else namespace)
-        return render_scan(result), result.document(), int(not result.document()["ok"])
-    return text, document, int(flags.is_on("exit-code") and not document["ok"])
+    view = View(context.client, context.clock)
+    response = await respond(question, view, context.namespace, await _objects(call, flags))
+    fail_on = "unknown" if question.is_scan else "progressing" if flags.is_on("exit-code") else "never"
+    return response.text(context.language), response.document(), response.exit_code(fail_on)
 
 
 async def _objects(call: Call, flags: Flags) -> list[Object]:
@@ -140,7 +129,10 @@ async def _history(call: Call, flags: Flags) -> tuple[str, Object, int]:
     if not name and flags.given.keys() <= {"output", "since", "until"} and (since_s, until_s) == (None, None):
         if kinds or flags.given.keys() - {"output"}:
             raise BadArguments(
-                "a comparison of revisions is not available here; to list changes, give -n, -A or KIND/NAME"
+                call.context.text(
+                    "a comparison of revisions is not available here; to list changes, give -n, -A or KIND/NAME",
+                    "ここではリビジョンを比較できません。変更の一覧には-n、-A、KIND/NAMEのいずれかを指定します",
+                )
             )
         revision = json.loads((await client.raw("GET", "/api/v1/namespaces?limit=1"))[2])
         if "resourceVersion" not in revision["metadata"]:

@@ -33,6 +33,8 @@ PROGRAMS: dict[str, Program] = {
     "k": lazy("kubectl.main", "run", "Short for kubectl"),
     "kajitori": lazy("own_commands", "run", "`kajitori why` explains what is broken, `kajitori history` what changed"),
     "minikube": lazy("minikube", "run", "`minikube ip` and `minikube service`, for tutorials that use them"),
+    "vi": lazy("editor", "run", "Edit a file in the page; also as vim or nano"),
+    **dict.fromkeys(("vim", "nano", "emacs", "code"), lazy("editor", "run")),
     "help": lazy("help", "run", "List the programs"),
     **COMMON,
 }

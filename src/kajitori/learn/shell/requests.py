@@ -10,6 +10,7 @@ from kajitori.learn.shell.call import Call
 from kajitori.learn.shell.filesystem import encode
 from kajitori.learn.traffic.responses import Fault, Request, Response, failed
 from kajitori.why.http_request import HttpRequest
+from kajitori.why.translations import translate_reason
 
 CONNECT_TIMEOUT_S = 130
 """How long Linux tries to connect."""
@@ -66,4 +67,4 @@ async def send(
 
 def print_notes(call: Call, notes: Iterable[str]) -> None:
     for note in dict.fromkeys(notes):
-        call.err(f"note: {note}\n")
+        call.err(call.context.text("note: ", "注意: ") + translate_reason(note, call.context.language) + "\n")

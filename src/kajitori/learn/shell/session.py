@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from kajitori.client.verbs import WireClient
 from kajitori.kit.clock import Clock
 from kajitori.learn.shell.call import Call, Connection, Containers, Context, Machine, Program
+from kajitori.learn.shell.completion import complete
 from kajitori.learn.shell.engine import Engine, NodeEngine
 from kajitori.learn.shell.filesystem import FileSystem, Mount, Volume, printable
 from kajitori.learn.shell.help import missing_program
@@ -85,6 +86,12 @@ class Shell:
     def run_arguments(self, arguments: Sequence[str], stdin: str = "") -> AsyncGenerator[Output | Exit]:
         """A program's name and its arguments, which are not interpreted."""
         return self._events(arguments or [""], None, Input.of(stdin))
+
+    async def complete(self, line: str) -> tuple[str, list[str]]:
+        """The last word of an unfinished line, and the words that it may become."""
+        state = self._bash.state
+        call = Call([], self._machine, Input.of(), lambda _: None, lambda _: None, state["exported"], state["cwd"])
+        return await complete(call, line)
 
     async def close(self) -> None:
         """Ends the background jobs."""

@@ -43,10 +43,12 @@ LOCALHOST = ("localhost", "127.0.0.1", "::1")
 Endpoint = tuple[str, int]
 
 
-async def destination(client: Client, url: str, namespace: str, host: str = "") -> Destination:
+async def destination(
+    client: Client, url: str, namespace: str, host: str = "", source: Object | None = None
+) -> Destination:
     """`host` is the Host header, if it differs from the URL's. Raises WhyError, StatusError and Disconnected."""
     request = HttpRequest.of(url if "://" in url else f"http://{url}")
-    found = await Router(View(client), namespace).route(request, host)
+    found = await Router(View(client), namespace, source).route(request, host)
     return replace(found, responses=[await _ask_container(client, each, request) for each in found.responses])
 
 

@@ -2,6 +2,7 @@
 
 `findings.LANGUAGE.json` has a message and a fix for each `check/case`. `sentences.LANGUAGE.json` has the texts that are
 composed at run time, by their English form, in which `{0}` to `{9}` stand for any text. The first match applies.
+`requests.LANGUAGE.json` has the same form, for the reasons why a simulated request fails.
 """
 
 import json
@@ -22,6 +23,10 @@ def translate_sentence(text: str, language: str) -> str:
     """A fix of several steps is translated only if all of them are known."""
     steps = [_translate_step(each, language) for each in _STEPS.split(text) if each]
     return "".join(steps) if all(steps) else text
+
+
+def translate_reason(text: str, language: str) -> str:
+    return _translate_step(text, language, "requests") or text
 
 
 def translate_finding(finding: Object, language: str) -> dict[str, str]:
@@ -51,18 +56,18 @@ def read_table(name: str, language: str) -> Mapping[str, Any]:
     return dict(json.loads((files(__name__) / f"{name}.{language}.json").read_bytes()))
 
 
-def _translate_step(text: str, language: str) -> str:
-    for english, translation in _compile_sentences(language):
+def _translate_step(text: str, language: str, table: str = "sentences") -> str:
+    for english, translation in _compile_sentences(table, language):
         if match := english.fullmatch(text):
             return _fill(translation, {str(number): each for number, each in enumerate(match.groups())})
     return ""
 
 
 @cache
-def _compile_sentences(language: str) -> list[tuple[re.Pattern[str], str]]:
+def _compile_sentences(table: str, language: str) -> list[tuple[re.Pattern[str], str]]:
     return [
         (re.compile("(.*?)".join(map(re.escape, _PLACEHOLDER.split(english)[::2]))), translation)
-        for english, translation in read_table("sentences", language).items()
+        for english, translation in read_table(table, language).items()
     ]
 
 

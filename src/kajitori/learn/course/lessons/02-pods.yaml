@@ -35,8 +35,8 @@ steps:
           ports:
           - containerPort: 8080
   checks:
-  - text: {en: "The pod `web` has a container `logger`", ja: "Pod `web`にコンテナ`logger`がある"}
-    expression: pods.web.spec.containers.exists(c, c.name == "logger")
+  - text: {en: "The pod `web` has a container `logger` with the image `logger:1`", ja: "Pod `web`に、イメージが`logger:1`のコンテナ`logger`がある"}
+    expression: pods.web.spec.containers.exists(c, c.name == "logger" && c.image == "logger:1")
   - text: {en: The pod is ready, ja: PodがReadyになっている}
     expression: readyPods.exists(p, p.metadata.name == "web")
   solution: |

@@ -89,11 +89,11 @@ steps:
     en: Create a second Service, `public`, of the type `NodePort`. Find its node port, and try `curl localhost:PORT`.
     ja: タイプが`NodePort`のService `public`を追加しましょう。割り当てられたポート番号を調べて、`curl localhost:ポート番号`を試してください。
   hint:
-    en: Add `--name=public --type=NodePort` to the first step's command. In `kubectl get services`, the node port follows `80:`.
-    ja: 最初のステップのコマンドに、`--name=public --type=NodePort`を追加します。`kubectl get services`で、`80:`の後ろに表示される番号がノードのポートです。
+    en: Add `--name=public --type=NodePort` to the first step's command. In `kubectl get services`, the node port follows the colon under PORT(S).
+    ja: 最初のステップのコマンドに、`--name=public --type=NodePort`を追加します。`kubectl get services`で、PORT(S)列のコロンの後ろに表示される番号がノードのポートです。
   checks:
   - text: {en: "The Service `public` reaches the pods", ja: "Service `public`からPodに到達できる"}
-    url: http://public
+    url: "http://localhost:{{ services.public.spec.ports[0].nodePort }}"
     expression: responses.all(r, r.status == 200)
   - text: {en: The node port, ja: ノードのポート番号}
     input: services.public.spec.ports[0].nodePort

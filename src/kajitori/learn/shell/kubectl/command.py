@@ -22,7 +22,9 @@ from kajitori.kit.clock import within
 from kajitori.learn.shell.call import Call
 from kajitori.learn.shell.flags import Flags
 from kajitori.learn.shell.kubectl.errors import Error, unavailable
+from kajitori.learn.shell.kubectl.kubeconfig import resolve_context
 from kajitori.learn.shell.kubectl.printing import Printer, printer_for
+from kajitori.learn.shell.suggestions import suggest
 
 STRATEGIC, MERGE = "application/strategic-merge-patch+json", "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
@@ -58,21 +60,29 @@ class Target:
 
 
 class Kubectl:
-    """`name` is that of the command, such as `rollout undo`. `errors` are printed when it ends. Raises Error."""
+    """`name` is that of the command, such as `rollout undo`. `errors` are printed when it ends, and `hints` after
+    them if there are any. Raises Error."""
 
     def __init__(self, call: Call, name: str, flags: Flags) -> None:
         self.call, self.name, self.flags, self.clock = call, name, flags, call.context.clock
-        self.namespace = flags.text("namespace") or call.context.namespace
+        self.connection = call.context.connection
+        is_offline = name.startswith("config")
+        namespace, token = ("default", "") if is_offline else resolve_context(call.context, flags.text("context"))
+        self.token = flags.text("token") or token
+        self.namespace = flags.text("namespace") or namespace
         if not re.fullmatch(r"[\w-][\w.-]*", self.namespace, re.ASCII):
             raise Error(f"invalid namespace {quoted(self.namespace)}: it may have only letters, digits and '-'")
         self.all_namespaces = flags.is_on("all-namespaces")
         self.errors: list[Exception] = []
-        self.manager = "kubectl-client-side-apply" if name == "apply" else f"kubectl-{name.split()[0]}"
+        self.hints: list[str] = []
+        self.manager = "kubectl-client-side-apply" if name in ("apply", "diff") else f"kubectl-{name.split()[0]}"
         self._warned: set[str] = set()
         if (dry_run := _DRY_RUNS.get(value := flags.text("dry-run", "none"))) is None:
             raise Error(f'Invalid dry-run value ({value}). Must be "none", "server", or "client".')
         if value in ("true", "false"):
             self.note(f"--dry-run is deprecated and can be replaced with --dry-run={dry_run or 'none'}.")
+        if "record" in flags:
+            self.note("Flag --record has been deprecated, --record will be removed in the future")
         self.dry_run, self.suffix = dry_run, _SUFFIXES[dry_run]
         if (validation := _VALIDATIONS.get(value := flags.text("validate", "strict"))) is None:
             raise Error(
@@ -80,7 +90,11 @@ class Kubectl:
             )
         self.validation = validation
         self.timeout_s = self.duration_s("timeout", "30s" if name == "wait" else "0")
-        self.printer: Printer | None = printer_for(flags, has_tables=name == "get")
+        self.printer: Printer | None = printer_for(flags, has_tables=name in ("get", "api-resources"))
+
+    @property
+    def has_manifests(self) -> bool:
+        return "filename" in self.flags or "kustomize" in self.flags
 
     def say(self, line: str) -> None:
         self.call.out(line + "\n")
@@ -99,7 +113,8 @@ class Kubectl:
 
     def report(self, target: Target, operation: str) -> None:
         """Prints what was done, or the object if `-o` asks for it."""
-        self.call.out(self.printer(target.obj) if self.printer else f"{target} {operation}{self.suffix}\n")
+        name = f"scale.autoscaling/{target.name}" if self.flags.text("subresource") == "scale" else target
+        self.call.out(self.printer(target.obj) if self.printer else f"{name} {operation}{self.suffix}\n")
 
     def usage(self, message: str) -> Error:
         return Error(f"{message}\nSee 'kubectl {self.name} -h' for help and examples")
@@ -135,7 +150,8 @@ class Kubectl:
     async def write(
         self, method: str, path: str, body: Any, media_type: str = "application/json", **query: Any
     ) -> Object:
-        query = {"fieldManager": self.manager * (method != "DELETE"), "dryRun": "All" * bool(self.dry_run), **query}
+        manager = "" if method == "DELETE" else self.flags.text("field-manager", self.manager)
+        query = {"fieldManager": manager, "dryRun": "All" if self.dry_run else "", **query}
         return await self._request(
             method,
             _with_query(path, query),
@@ -144,7 +160,7 @@ class Kubectl:
         )
 
     async def _request(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> Object:
-        response = await self.call.context.connection.request(method, target, body, headers)
+        response = await self.connection.request(method, target, body, headers)
         for text in _WARNING.findall(response.headers.get("warning", "")):
             self.warn(re.sub(r"\\(.)", r"\1", text))
         if not 200 <= response.status < 300:
@@ -154,7 +170,7 @@ class Kubectl:
 
     @asynccontextmanager
     async def stream(self, path: str, accept: str = "", **query: Any) -> AsyncGenerator[AsyncIterator[bytes]]:
-        async with self.call.context.connection.stream(_with_query(path, query), accept) as (status, pieces):
+        async with self.connection.stream(_with_query(path, query), accept) as (status, pieces):
             if status >= 300:
                 raise error_of(WireResponse(status, {}, await read_all(pieces)))
             yield pieces
@@ -192,6 +208,9 @@ class Kubectl:
     async def kind(self, word: str, error: type[Error] = Error) -> Resource:
         if found := named(word, await self.kinds()) or named(word, await self.kinds(fresh=True)):
             return found
+        known = (name for each in await self.kinds() for name in (each.plural, each.kind.lower(), *each.short_names))
+        if hint := suggest(self.call.context, word, known):
+            self.hints.append(hint)
         raise error(f"the server doesn't have a resource type {quoted(word.partition('.')[0])}")
 
     async def kind_of(self, obj: Object) -> Resource | None:
@@ -204,7 +223,7 @@ class Kubectl:
     def reject_with(self, what: str, *flags: str) -> None:
         for flag in flags:
             if flag in self.flags:
-                raise unavailable(f"--{flag} with {what}")
+                raise unavailable(f"--{flag} with {what}", ja=f"ここでは--{flag}と{what}を同時に使えません")
 
 
 def _with_query(path: str, query: dict[str, Any]) -> str:

@@ -2,14 +2,16 @@
 
 import re
 from collections.abc import Callable
+from copy import deepcopy
 from fnmatch import fnmatchcase
+from functools import partial
 
 from kajitori.api.columns.cells import at
 from kajitori.api.meta import Object, name_of
 from kajitori.api.values import quantity
 from kajitori.api.values.go_text import quoted
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
-from kajitori.learn.shell.kubectl.edits import edit, resources_and_pairs
+from kajitori.learn.shell.kubectl.edits import edit, record_cause, resources_and_pairs
 from kajitori.learn.shell.kubectl.errors import Error
 from kajitori.learn.shell.kubectl.targets import select
 
@@ -18,10 +20,17 @@ class _NoTemplate(Exception):
     """The message lacks the object's name."""
 
 
-def _containers(obj: Object, pattern: str = "*") -> list[Object]:
-    spec = at(obj, "spec.template.spec") or at(obj, "spec.jobTemplate.spec.template.spec") or at(obj, "spec", {})
+def _pod_spec(obj: Object) -> Object:
+    spec: Object = (
+        at(obj, "spec.template.spec") or at(obj, "spec.jobTemplate.spec.template.spec") or at(obj, "spec", {})
+    )
     if "containers" not in spec:
         raise _NoTemplate(f"the object is not a pod or does not have a pod template: *v1.{obj['kind']}")
+    return spec
+
+
+def _containers(obj: Object, pattern: str = "*") -> list[Object]:
+    spec = _pod_spec(obj)
     return [
         each for each in (*spec.get("initContainers", ()), *spec["containers"]) if fnmatchcase(each["name"], pattern)
     ]
@@ -43,7 +52,7 @@ async def image(k: Kubectl) -> None:
     words, pairs = resources_and_pairs(k.flags.words, "image")
     if invalid := [pair for pair in pairs if "=" not in pair]:
         raise Error(f"invalid image format: {', '.join(invalid)}")
-    if not words and "filename" not in k.flags:
+    if not words and not k.has_manifests:
         raise Error("one or more resources must be specified as <resource> <name> or <resource>/<name>")
     images, targets = dict(pair.split("=", 1) for pair in pairs), await select(k, words)
     if not images and not k.errors:
@@ -54,6 +63,7 @@ async def image(k: Kubectl) -> None:
         )
 
     def change(obj: Object) -> None:
+        record_cause(k, obj)
         for name, wanted in images.items():
             if not (found := [each for each in _containers(obj) if name in ("*", each["name"])]):
                 k.errors.append(Error(f"error: unable to find container named {quoted(name)}"))
@@ -64,7 +74,9 @@ async def image(k: Kubectl) -> None:
 
 
 async def resources(k: Kubectl) -> None:
-    wanted = {side: dict(map(_amount, k.flags.listed(side))) for side in ("limits", "requests") if k.flags.text(side)}
+    wanted = {
+        side: dict(map(parse_amount, k.flags.listed(side))) for side in ("limits", "requests") if k.flags.text(side)
+    }
     if not wanted:
         raise Error("you must specify an update to requests or limits (in the form of --requests/--limits)")
     pattern = k.flags.text("containers", "*")
@@ -79,7 +91,7 @@ async def resources(k: Kubectl) -> None:
     await _update(k, await select(k, k.flags.words), "resources", change)
 
 
-def _amount(text: str) -> tuple[str, str]:
+def parse_amount(text: str) -> tuple[str, str]:
     if text.count("=") != 1:
         raise Error(f"Invalid argument syntax {text}, expected <resource>=<value>")
     name, _, amount = text.partition("=")
@@ -89,26 +101,62 @@ def _amount(text: str) -> tuple[str, str]:
         raise Error(str(error)) from None
 
 
-async def env(k: Kubectl) -> None:  # noqa: C901
+async def service_account(k: Kubectl) -> None:
+    if not k.flags.words:
+        raise Error("serviceaccount is required")
+    *words, name = k.flags.words
+    await _update(
+        k, await select(k, words), "serviceaccount", lambda obj: _pod_spec(obj).update(serviceAccountName=name)
+    )
+
+
+async def _import_variables(k: Kubectl) -> dict[str, Object]:
+    variables = {}
+    for source in await select(k, k.flags.every("from")) if "from" in k.flags else ():
+        if not (reference := {"ConfigMap": "configMapKeyRef", "Secret": "secretKeyRef"}.get(source.kind.kind)):
+            raise Error("unsupported resource specified in --from")
+        keys = set(source.obj.get("data") or ())
+        for key in sorted(keys.intersection(k.flags.listed("keys") or keys)):
+            if (name := re.sub("[^a-zA-Z0-9_]", "_", key).upper()) != key:
+                k.warn(f"key {key} transferred to {name}")
+            variables[name] = {"valueFrom": {reference: {"name": source.name, "key": key}}}
+    return variables
+
+
+def _describe_variable(variable: Object) -> str:
+    for kind, source in variable.get("valueFrom", {}).items():
+        if kind == "fieldRef":
+            return f"# {variable['name']} from field path {source['fieldPath']}"
+        if kind == "resourceFieldRef":
+            return f"# {variable['name']} from resource field {source['resource']}"
+        return (
+            f"# {variable['name']} from {kind.removesuffix('KeyRef').lower()} {source.get('name')}, key {source['key']}"
+        )
+    return f"{variable['name']}={variable.get('value', '')}"
+
+
+def _list_variables(k: Kubectl, change: Callable[[Object], None], obj: Object) -> None:
+    change(obj := deepcopy(obj))
+    for container in _containers(obj, k.flags.text("containers", "*")):
+        k.say(f"# {obj['kind']} {name_of(obj)}, container {container['name']}")
+        for variable in container.get("env", ()):
+            k.say(_describe_variable(variable))
+
+
+async def env(k: Kubectl) -> None:
     words, pairs = resources_and_pairs(k.flags.words, "environment")
     pairs, pattern = [*k.flags.every("env"), *pairs], k.flags.text("containers", "*")
-    if not words and "filename" not in k.flags:
+    if not words and not k.has_manifests:
         raise Error("one or more resources must be specified as <resource> <name> or <resource>/<name>")
     if invalid := [pair for pair in pairs if "=" not in pair and not pair.endswith("-")]:
         raise Error(f"environment variables must be of the form key=value, but is {quoted(invalid[0])}")
     removed = [pair[:-1] for pair in pairs if "=" not in pair]
     given = [pair.partition("=") for pair in pairs if "=" in pair]
     wanted: dict[str, Object] = {name: {"value": value} if value else {} for name, _, value in given}
-    for source in await select(k, k.flags.every("from")) if "from" in k.flags else ():
-        if not (reference := {"ConfigMap": "configMapKeyRef", "Secret": "secretKeyRef"}.get(source.kind.kind)):
-            raise Error("unsupported resource specified in --from")
-        for key in sorted(source.obj.get("data") or ()):
-            if (name := re.sub("[^a-zA-Z0-9_]", "_", key).upper()) != key:
-                k.warn(f"key {key} transferred to {name}")
-            wanted[k.flags.text("prefix") + name] = {"valueFrom": {reference: {"name": source.name, "key": key}}}
-    if "from" not in k.flags:
-        k.reject_with("plain values", "prefix")
-    if not (wanted or removed or k.errors):
+    wanted = {k.flags.text("prefix") + name: value for name, value in (wanted | await _import_variables(k)).items()}
+    if "keys" in k.flags and "from" not in k.flags:
+        raise Error("when specifying --keys, a configmap or secret must be provided with --from")
+    if not (wanted or removed or k.errors or k.flags.is_on("list")):
         raise Error("at least one environment variable must be provided")
 
     def change(obj: Object) -> None:
@@ -120,4 +168,5 @@ async def env(k: Kubectl) -> None:  # noqa: C901
             if kept := [each for name, each in variables.items() if name not in removed]:
                 container["env"] = kept
 
-    await _update(k, [] if k.errors else await select(k, words), "env", change)
+    targets = [] if k.errors else await select(k, words)
+    await _update(k, targets, "env", partial(_list_variables, k, change) if k.flags.is_on("list") else change)

@@ -1,7 +1,8 @@
-"""The commands about the cluster itself: `kubectl api-resources`, `api-versions`, `version`, `config` and `explain`."""
+"""The commands about the cluster itself: `kubectl api-resources`, `api-versions`, `version` and `explain`."""
 
 import re
 from collections.abc import Iterator
+from operator import attrgetter
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
@@ -16,15 +17,32 @@ _ENUM_MAX = 4
 
 
 async def api_resources(k: Kubectl) -> None:
-    flags, kinds = k.flags, dict[tuple[str, str], Resource]()
+    flags = k.flags
+    if (output := flags.text("output")) not in ("", "name", "wide"):
+        raise unavailable(f"-o {output}", "use name or wide", ja="ここで使える出力形式はnameとwideだけです")
+    if (order := {"": "group", "name": "plural", "kind": "kind"}.get(flags.text("sort-by"))) is None:
+        raise Error("--sort-by accepts only name or kind")
+    kinds: dict[str, Resource] = {}
     for each in await k.kinds(fresh=True):
         is_in_scope = each.namespaced == flags.is_on("namespaced", default=each.namespaced)
-        if each.verbs and is_in_scope and each.group == flags.text("api-group", each.group):
-            kinds.setdefault((each.group, each.plural), each)
-    rows = [["NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND"]] * (not flags.is_on("no-headers"))
-    for _, each in sorted(kinds.items()):
-        rows.append([each.plural, ",".join(each.short_names), each.api_version, go_text(each.namespaced), each.kind])
-    k.call.out(Columns().text(rows))
+        has_all = set(each.verbs) >= set(flags.listed("verbs")) and set(each.categories) >= set(
+            flags.listed("categories")
+        )
+        if each.verbs and is_in_scope and has_all and each.group == flags.text("api-group", each.group):
+            kinds.setdefault(each.qualified_name, each)
+    ordered = sorted(kinds.values(), key=attrgetter(order, "plural"))
+    if output == "name":
+        k.call.out("".join(f"{each.qualified_name}\n" for each in ordered))
+        return
+    rows = (
+        []
+        if flags.is_on("no-headers")
+        else [["NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND", "VERBS", "CATEGORIES"]]
+    )
+    for each in ordered:
+        row = [each.plural, ",".join(each.short_names), each.api_version, go_text(each.namespaced), each.kind]
+        rows.append([*row, ",".join(sorted(each.verbs)), ",".join(each.categories)])
+    k.call.out(Columns().text(row if output else row[:5] for row in rows))
 
 
 async def api_versions(k: Kubectl) -> None:
@@ -32,16 +50,21 @@ async def api_versions(k: Kubectl) -> None:
 
 
 async def version(k: Kubectl) -> None:
+    if k.flags.text("output") not in ("", "yaml", "json"):
+        raise Error("--output must be 'yaml' or 'json'")
+    server = {} if k.flags.is_on("client") else {"serverVersion": await k.read("/version")}
+    if k.printer:
+        k.call.out(k.printer({"clientVersion": {"gitVersion": release.GIT_VERSION}, **server}))
+        return
     k.say(f"Client Version: {release.GIT_VERSION} (Kajitori's subset of kubectl)")
-    if not k.flags.is_on("client"):
-        k.say(f"Server Version: {(await k.read('/version'))['gitVersion']}")
+    if server:
+        k.say(f"Server Version: {server['serverVersion']['gitVersion']}")
 
 
-async def set_context(k: Kubectl) -> None:
-    if k.flags.words or not k.flags.is_on("current") or "namespace" not in k.flags:
-        raise unavailable("a named context", "give --current and --namespace")
-    k.call.context.namespace = k.namespace
-    k.say("Current context modified.")
+async def completion(k: Kubectl) -> None:
+    k.say(
+        k.call.context.text("# The Tab key already completes commands here.", "# 設定しなくてもTabキーで補完できます。")
+    )
 
 
 async def explain(k: Kubectl) -> None:

@@ -2,9 +2,10 @@
 
 from collections.abc import Callable, Sequence
 from copy import deepcopy
+from typing import Any
 
 from kajitori.api.errors import StatusError, UnsupportedMediaType
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, annotations_of
 from kajitori.api.patch import json_patch
 from kajitori.api.selectors.label_syntax import label_value_errors
 from kajitori.api.values.go_text import quoted
@@ -13,6 +14,7 @@ from kajitori.api.yaml_documents import YamlError, load_yaml, yaml_error
 from kajitori.learn.shell.kubectl.command import JSON_PATCH, MERGE, STRATEGIC, Kubectl, Target
 from kajitori.learn.shell.kubectl.differences import patched, three_way
 from kajitori.learn.shell.kubectl.errors import Error, joined
+from kajitori.learn.shell.kubectl.sources import read_file
 from kajitori.learn.shell.kubectl.targets import from_files, select
 
 _PATCH_TYPES = {"json": JSON_PATCH, "merge": MERGE, "strategic": STRATEGIC}
@@ -29,6 +31,14 @@ async def edit(k: Kubectl, target: Target, change: Callable[[Object], None], fai
     except StatusError as error:
         raise Error(f"{failed} {error}") if failed else error from None
     return True
+
+
+def record_cause(k: Kubectl, obj: Object) -> None:
+    """With `--record`, stores the command for `kubectl rollout history`."""
+    if k.flags.is_on("record"):
+        flags = (f"--{name}={value}" for name, values in k.flags.given.items() if name != "token" for value in values)
+        cause = " ".join(("kubectl", k.name, *k.flags.words, *flags))
+        obj["metadata"]["annotations"] = {**annotations_of(obj), ANNOTATION_CHANGE_CAUSE: cause}
 
 
 def resources_and_pairs(words: Sequence[str], what: str, marks: str = "=") -> tuple[list[str], list[str]]:
@@ -51,13 +61,21 @@ async def label_or_annotate(k: Kubectl) -> None:
             raise Error(f"invalid label value: {quoted(f'{key}={value}')}: {';'.join(errors)}")
     if wanted.keys() & removed:
         raise Error(f"can not both modify and remove a {what} in the same command")
-    if not words and "filename" not in k.flags:
+    if not words and not k.has_manifests:
         raise Error("one or more resources must be specified as <resource> <name> or <resource>/<name>")
-    if not pairs:
+    if not pairs and not k.flags.is_on("list"):
         raise Error(f"at least one {what} update is required")
-    for target in await select(k, words):
+    targets = await select(k, words)
+    for target in targets:
         with k.continuing():
-            k.report(target, await _set_pairs(k, target, what, wanted, removed))
+            if k.flags.is_on("list"):
+                shown = (target.obj["metadata"].get(f"{what}s") or {}) | wanted
+                indent = " " if targets[1:] else ""
+                if indent:
+                    k.say(f"Listing {what}s for {target.kind.kind}.{target.kind.group}/{target.name}:")
+                k.call.out("".join(f"{indent}{key}={shown[key]}\n" for key in sorted(shown.keys() - removed)))
+            else:
+                k.report(target, await _set_pairs(k, target, what, wanted, removed))
 
 
 async def _set_pairs(k: Kubectl, target: Target, what: str, wanted: dict[str, str], removed: list[str]) -> str:
@@ -90,7 +108,10 @@ async def _set_pairs(k: Kubectl, target: Target, what: str, wanted: dict[str, st
 
 async def patch(k: Kubectl) -> None:
     flags, is_local = k.flags, k.flags.is_on("local")
-    if not (text := flags.text("patch")):
+    text = await read_file(k.call, flags.text("patch-file")) if "patch-file" in flags else flags.text("patch")
+    if "patch" in flags and "patch-file" in flags:
+        raise Error("cannot specify --patch and --patch-file together")
+    if not text:
         raise Error("must specify --patch or --patch-file containing the contents of the patch")
     if is_local and (flags.words or k.dry_run == "server"):
         raise Error("cannot specify --local and server resources")
@@ -104,16 +125,20 @@ async def patch(k: Kubectl) -> None:
         raise Error("no objects passed to patch")
     for target in targets:
         with k.continuing():
-            kind, before = target.kind, target.obj
-            if not is_local and k.dry_run != "client":
-                try:
-                    target.obj = await k.write("PATCH", target.path(), document, media_type)
-                except UnsupportedMediaType as error:
-                    shown = f"{kind.group}/{kind.version}, Kind={kind.kind}"
-                    raise Error(f"{media_type} is not supported by {shown}: {error}") from None
-            elif media_type == JSON_PATCH:
-                target.obj = json_patch.apply(deepcopy(before), document)
-            else:
-                target.obj = patched(kind, deepcopy(before), document, media_type)
+            before = target.obj
+            target.obj = await _apply_patch(k, target, document, media_type)
             k.suffix = ""
             k.report(target, "patched (no change)" if target.obj == before else "patched")
+
+
+async def _apply_patch(k: Kubectl, target: Target, document: Any, media_type: str) -> Object:
+    kind = target.kind
+    if k.flags.is_on("local") or k.dry_run == "client":
+        obj = deepcopy(target.obj)
+        return json_patch.apply(obj, document) if media_type == JSON_PATCH else patched(kind, obj, document, media_type)
+    try:
+        return await k.write("PATCH", target.path(k.flags.text("subresource")), document, media_type)
+    except UnsupportedMediaType as error:
+        raise Error(
+            f"{media_type} is not supported by {kind.group}/{kind.version}, Kind={kind.kind}: {error}"
+        ) from None

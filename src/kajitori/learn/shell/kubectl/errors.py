@@ -15,8 +15,20 @@ class BareError(Error):
     """One that kubectl prints without `error:`."""
 
 
-def unavailable(what: str, fix: str = "") -> Error:
-    return Error(f"{what} is not available here" + (f": {fix}" if fix else ""))
+class _Unavailable(Error):
+    """An error that the real kubectl lacks. Only these are translated, so that the others match textbooks."""
+
+    def __init__(self, english: str, japanese: str) -> None:
+        super().__init__(english)
+        self.japanese = japanese or english
+
+
+def unavailable(what: str, fix: str = "", *, ja: str = "") -> Error:
+    return _Unavailable(f"{what} is not available here" + (f": {fix}" if fix else ""), ja)
+
+
+def translate(error: Exception, language: str) -> Exception:
+    return Error(error.japanese if language == "ja" else str(error)) if isinstance(error, _Unavailable) else error
 
 
 def from_source(error: StatusError, action: str, source: str) -> StatusError:

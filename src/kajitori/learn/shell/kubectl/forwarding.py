@@ -43,9 +43,7 @@ def _free_port(k: Kubectl, *taken: int) -> int:
 async def proxy(k: Kubectl) -> None:
     containers_of(k)
     port = k.flags.number("port", 8001) or _free_port(k)
-    with _listening(
-        k, {port: partial(pass_to_api, k.call.context.connection)}, f"Starting to serve on 127.0.0.1:{port}\n"
-    ):
+    with _listening(k, {port: partial(pass_to_api, k.connection)}, f"Starting to serve on 127.0.0.1:{port}\n"):
         await asyncio.Event().wait()
 
 

@@ -1,25 +1,25 @@
 """`kubectl create KIND` and `kubectl run`: objects that are generated from flags."""
 
+import json
 import random
 import re
-from base64 import b64encode
 from typing import Any
 
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, name_of, owner_reference
+from kajitori.api.patch import json_patch
 from kajitori.api.schema.conform import fill
 from kajitori.api.values.go_text import quoted
 from kajitori.api.values.images import parse_image
+from kajitori.api.well_known import SECRET_DOCKER_CONFIG_JSON, SECRET_TLS
 from kajitori.learn.shell.kubectl import streams
-from kajitori.learn.shell.kubectl.command import Kubectl, Target
-from kajitori.learn.shell.kubectl.differences import definition
+from kajitori.learn.shell.kubectl.apply import with_last_applied
+from kajitori.learn.shell.kubectl.command import MERGE, STRATEGIC, Kubectl, Target
+from kajitori.learn.shell.kubectl.data import collect_data, encode_data, read_pairs
+from kajitori.learn.shell.kubectl.differences import definition, patched
 from kajitori.learn.shell.kubectl.errors import Error
+from kajitori.learn.shell.kubectl.sources import read_file
 from kajitori.learn.shell.kubectl.targets import select
-
-_KEY_RULE = (
-    "a valid config key must consist of alphanumeric characters, '-', '_' or '.' "
-    "(e.g. 'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')"
-)
 
 
 async def submit(k: Kubectl, word: str, obj: Object, failed: str = "", operation: str = "created") -> None:
@@ -34,12 +34,34 @@ async def submit(k: Kubectl, word: str, obj: Object, failed: str = "", operation
     fill(definition(kind), target.obj)
     if kind.kind == "HorizontalPodAutoscaler":
         target.obj["status"]["currentMetrics"] = None
+    if kind.kind == "ClusterRole":
+        target.obj.setdefault("rules", None)
+    if kind.kind == "Pod" and k.flags.text("overrides"):
+        target.obj = _override(k, target)
+        fill(definition(kind), target.obj)
+    if k.flags.is_on("save-config"):
+        target.obj = with_last_applied(target.obj)
     try:
         if k.dry_run != "client":
             target.obj = await k.write("POST", target.collection, target.obj)
     except StatusError as error:
         raise Error(f"{failed} {error}") if failed else error from None
     k.report(target, operation)
+
+
+def _override(k: Kubectl, target: Target) -> Object:
+    form = k.flags.text("override-type", "merge")
+    if form not in ("json", "merge", "strategic"):
+        raise Error(f"invalid override type: {form}")
+    try:
+        patch = json.loads(k.flags.text("overrides"))
+    except ValueError:
+        patch = None
+    if not isinstance(patch, list if form == "json" else dict):
+        raise Error("Invalid JSON Patch")
+    if form == "json":
+        return json_patch.apply(target.obj, patch)
+    return patched(target.kind, target.obj, patch, MERGE if form == "merge" else STRATEGIC)
 
 
 def _given(value: Any) -> Any:
@@ -111,45 +133,47 @@ async def config_map(k: Kubectl) -> None:
 
 
 async def secret(k: Kubectl) -> None:
-    data = {key: b64encode(value.encode()).decode() for key, value in (await _data(k, "Secret")).items()}
-    obj = {"metadata": {"name": only_name(k)}, "data": data, "type": k.flags.text("type")}
+    await _submit_secret(k, k.flags.text("type"), await _data(k, "Secret"))
+
+
+async def tls_secret(k: Kubectl) -> None:
+    if "cert" not in k.flags or "key" not in k.flags:
+        raise Error("key and cert must be specified")
+    data = {}
+    for key, flag, what in (("tls.crt", "cert", "certificate"), ("tls.key", "key", "key")):
+        data[key] = await read_file(
+            k.call, k.flags.text(flag), "Cannot read file {0}, open {0}: no such file or directory"
+        )
+        if not re.search(f"-----BEGIN [A-Z ]*{what.upper()}-----", data[key]):
+            raise Error(f"tls: failed to find any PEM data in {what} input")
+    await _submit_secret(k, SECRET_TLS, data)
+
+
+async def registry_secret(k: Kubectl) -> None:
+    login = {key: text for key in ("username", "password", "email") if (text := k.flags.text(f"docker-{key}"))}
+    if not login.keys() >= {"username", "password"}:
+        raise Error(
+            "either --from-file or the combination of --docker-username, --docker-password "
+            "and --docker-server is required"
+        )
+    login |= encode_data({"auth": f"{login['username']}:{login['password']}"})
+    config = {"auths": {k.flags.text("docker-server", "https://index.docker.io/v1/"): login}}
+    await _submit_secret(k, SECRET_DOCKER_CONFIG_JSON, {".dockerconfigjson": json.dumps(config, separators=(",", ":"))})
+
+
+async def _submit_secret(k: Kubectl, secret_type: str, data: dict[str, str]) -> None:
+    obj = {"metadata": {"name": only_name(k)}, "data": encode_data(data), "type": secret_type}
     await submit(k, "secrets", obj, "failed to create secret")
 
 
 async def _data(k: Kubectl, kind: str) -> dict[str, str]:
-    name, flags, pairs = only_name(k), k.flags, []
+    flags = k.flags
     if "from-env-file" in flags and ("from-file" in flags or "from-literal" in flags):
         raise Error("from-env-file cannot be combined with from-file or from-literal")
-    for source in flags.listed("from-file"):
-        key, _, path = source.rpartition("=")
-        pairs.append((key or path.removeprefix("./"), await _file(k, path)))
-    for literal in flags.every("from-literal"):
-        if "=" not in literal[1:]:
-            raise Error(f"invalid literal source {literal}, expected key=value")
-        pairs.append(literal.partition("=")[::2])
-    for path in flags.listed("from-env-file"):
-        lines = (line.lstrip() for line in (await _file(k, path)).splitlines())
-        pairs += (line.partition("=")[::2] for line in lines if line and not line.startswith("#"))
-    data: dict[str, str] = {}
-    for key, value in pairs:
-        if not re.fullmatch(r"[-._a-zA-Z0-9]+", key):
-            problem = "valid key name for a Secret" if kind == "Secret" else "a valid key name for a ConfigMap:"
-            raise Error(f"{quoted(key)} is not {problem} {_KEY_RULE}")
-        if key in data and kind == "Secret":
-            raise Error(f"cannot add key {key}, another key by that name already exists")
-        if key in data:
-            raise Error(
-                f'cannot add key "{key}", another key by that name already exists in Data for ConfigMap "{name}"'
-            )
-        data[key] = value
-    return data
-
-
-async def _file(k: Kubectl, path: str) -> str:
-    try:
-        return await k.call.read(path)
-    except FileNotFoundError:
-        raise Error(f"error reading {path}: no such file or directory") from None
+    pairs = await read_pairs(
+        k.call, flags.listed("from-file"), flags.every("from-literal"), flags.listed("from-env-file")
+    )
+    return collect_data(pairs, kind, only_name(k))
 
 
 def _job_spec(k: Kubectl, restart: str) -> Object:
@@ -197,6 +221,8 @@ async def run(k: Kubectl) -> None:
     for each in flags.every("env"):
         if "=" not in each[1:]:
             raise Error(f"invalid env: {each}")
+    if flags.is_on("expose") and "port" not in flags:
+        raise Error("--port must be set when exposing a service")
     name, *arguments = (*flags.words, *flags.rest)
     container = {
         "name": name,
@@ -205,10 +231,16 @@ async def run(k: Kubectl) -> None:
         "command" if flags.is_on("command") else "args": arguments,
         "env": [dict(zip(("name", "value"), each.split("=", 1), strict=True)) for each in flags.every("env")],
         "ports": [{"containerPort": port_number(flags.text("port"))}] if "port" in flags else None,
+        "securityContext": {"privileged": True} if flags.is_on("privileged") else None,
         **streams.stream_fields(k),
     }
     metadata = {"name": name, "labels": parse_labels(flags.text("labels") or f"run={name}")}
     spec = {"containers": [container], "dnsPolicy": "ClusterFirst", "restartPolicy": restart}
-    await submit(k, "pods", {"metadata": metadata, "spec": spec})
+    annotations = dict(each.partition("=")[::2] for each in flags.every("annotations"))
+    await submit(k, "pods", {"metadata": metadata | {"annotations": annotations}, "spec": spec})
+    if flags.is_on("expose"):
+        port = port_number(flags.text("port"))
+        service = {"selector": metadata["labels"], "ports": [{"port": port, "protocol": "TCP", "targetPort": port}]}
+        await submit(k, "services", {"metadata": metadata if "labels" in flags else {"name": name}, "spec": service})
     if streams.attaches(k):
         await streams.follow_run(k, name)

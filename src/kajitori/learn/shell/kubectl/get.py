@@ -1,9 +1,11 @@
 """`kubectl get`."""
 
 import re
+from codecs import getincrementaldecoder
 from collections.abc import Callable
 from contextlib import aclosing, suppress
 from typing import Any, TypeVar
+from urllib.parse import unquote
 
 from kajitori.api.columns import cells
 from kajitori.api.errors import NotFound
@@ -11,7 +13,7 @@ from kajitori.api.meta import Object, labels_of, namespace_of
 from kajitori.api.values import quantity
 from kajitori.api.values.go_text import go_text, quoted
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
-from kajitori.learn.shell.kubectl.errors import Error
+from kajitori.learn.shell.kubectl.errors import Error, unavailable
 from kajitori.learn.shell.kubectl.printing import as_list, relaxed_path
 from kajitori.learn.shell.kubectl.tabs import Columns
 from kajitori.learn.shell.kubectl.targets import listed, queries, read, select, selectors
@@ -23,7 +25,9 @@ SEE_RESOURCES = 'Use "kubectl api-resources" for a complete list of supported re
 
 async def get(k: Kubectl) -> None:
     flags = k.flags
-    if not flags.words and "filename" not in flags:
+    if "raw" in flags:
+        return await _print_raw(k)
+    if not flags.words and not k.has_manifests:
         k.note(f"You must specify the type of resource to get. {SEE_RESOURCES}\n")
         raise k.usage(
             'Required resource not specified.\nUse "kubectl explain <resource>" for a detailed description of that '
@@ -33,20 +37,33 @@ async def get(k: Kubectl) -> None:
         raise Error(f"--show-labels option cannot be used with {flags.text('output')} printer")
     if k.printer:
         k.reject_with(f"-o {flags.text('output')}", "label-columns")
-    targets = await queries(k, flags.words, lists=True) if flags.is_on("watch") or not k.printer else []
-    if flags.is_on("watch"):
-        await _watch(k, targets)
+    if flags.is_on("watch") or flags.is_on("watch-only"):
+        await _watch(k, await queries(k, flags.words, lists=True))
     elif k.printer:
         found = [each.obj for each in await select(k, flags.words, lists=True)]
         _forget_absent(k)
         words, files = flags.words, flags.listed("filename")
         is_single = (len(words) == 2 and not re.search("[,/]", words[0])) or (len(words) == 1 and "/" in words[0])
-        is_single = is_single or (len(files) == len(found) == 1 and files[0] not in ("-", "."))
+        is_single = is_single or (len(files) == len(found) == 1 and files[0] != "-" and not k.call.walk(files[0]))
         if found or not (is_single or flags.is_on("ignore-not-found")):
             ordered = _sorted(k, found, lambda obj: obj)
             k.call.out(k.printer(found[0] if is_single else as_list(ordered, {"resourceVersion": ""})))
     else:
-        await _tables(k, targets)
+        await _tables(k, await queries(k, flags.words, lists=True))
+
+
+async def _print_raw(k: Kubectl) -> None:
+    if k.flags.words or k.has_manifests:
+        raise Error("arguments may not be passed when --raw is specified")
+    k.reject_with("--raw", "output", "watch", "selector")
+    if not re.fullmatch("/[!-~]*", path := k.flags.text("raw")):
+        raise k.usage("--raw must be a valid URL path")
+    if re.search("/(proxy|exec|attach|portforward)(/|$)", unquote(path.partition("?")[0])):  # a GET of these can write
+        raise unavailable("--raw with a path into a pod or node", ja="--rawではPodやノードの中に接続できません")
+    decoder = getincrementaldecoder("utf-8")("replace")
+    async with k.stream(path, "application/json, */*") as pieces:
+        async for piece in pieces:
+            k.call.out(decoder.decode(piece))
 
 
 def _forget_absent(k: Kubectl) -> None:
@@ -87,7 +104,8 @@ async def _watch(k: Kubectl, targets: list[Target]) -> None:
         first["rows"] = _sorted(k, first.get("rows") or [], lambda row: row["object"])
     is_list = k.printer and not target.name
     for each in [one.obj for one in listed(target.kind, first.get("items"))] if is_list else [first]:
-        k.call.out(show(each))
+        if not k.flags.is_on("watch-only"):
+            k.call.out(show(each))
     # An object's own version may be too old for a watch. Its current state then comes first, and is skipped.
     since = {"fieldSelector": f"metadata.name={target.name}"} if target.name else selectors(k)
     since["resourceVersion"] = "" if target.name else first["metadata"]["resourceVersion"]
@@ -103,7 +121,7 @@ class _Table:
 
     def __init__(self, k: Kubectl, target: Target, *, with_kind: bool = False) -> None:
         self._flags, self._columns = k.flags, Columns()
-        self._prefix = f"{target.kind_name}/" * with_kind
+        self._prefix = f"{target.kind_name}/" if with_kind or k.flags.is_on("show-kind") else ""
         self._with_namespace = k.all_namespaces and target.kind.namespaced
         self._needs_headers = not k.flags.is_on("no-headers")
         self._definitions: list[Object] = []

@@ -34,7 +34,7 @@ async def logs(k: Kubectl) -> None:
         k.errors[0] = Error(f"error from server (NotFound): {error} in namespace {quoted(k.namespace)}")
     elif not targets and not k.errors:
         k.note_none()
-    pods = [await pod_of(k, each) for each in targets]
+    pods = [pod for each in targets for pod in await _pods_of(k, each)]
     sources = [(pod, name) for pod in pods for name in container_names(k, pod, container)]
     if not flags.is_on("follow"):
         for source in sources:
@@ -53,19 +53,29 @@ async def logs(k: Kubectl) -> None:
             reader.cancel()
 
 
+async def _pods_of(k: Kubectl, target: Target) -> list[Target]:
+    if target.kind.kind == "Pod" or not k.flags.is_on("all-pods"):
+        return [await pod_of(k, target)]
+    return await _select_pods(k, target)
+
+
 async def pod_of(k: Kubectl, target: Target, *, is_quiet: bool = False) -> Target:
     if target.kind.kind == "Pod":
         return target
+    first, *others = await _select_pods(k, target)
+    if others and not is_quiet:
+        k.note(f"Found {len(others) + 1} pods, using {first}")
+    return first
+
+
+async def _select_pods(k: Kubectl, target: Target) -> list[Target]:
     if not (selector := cells.at(target.obj, "spec.selector")):
         kind = f"*v1.{target.kind.kind}"
         raise Error(f"cannot get the logs from {kind}: selector for {kind} not implemented")
     text = cells.labels(selector) if target.kind.group == "" else cells.selector(selector)
     if not (pods := await k.items(f"/api/v1/namespaces/{target.namespace}/pods", labelSelector=text)):
         raise Error(f"{target} has no pods")
-    (pod,) = listed(await k.kind("pods"), [min(pods, key=_preference)])
-    if len(pods) > 1 and not is_quiet:
-        k.note(f"Found {len(pods)} pods, using {pod}")
-    return pod
+    return listed(await k.kind("pods"), sorted(pods, key=_preference))
 
 
 def _preference(pod: Object) -> tuple[object, ...]:
@@ -95,12 +105,11 @@ def container_names(k: Kubectl, pod: Target, given: str) -> list[str]:
 
 async def _print(k: Kubectl, pod: Target, container: str) -> None:
     flags, rest, decoder = k.flags, "", getincrementaldecoder("utf-8")("replace")
-    tail, prefix = (
-        flags.number("tail", 10 if "selector" in flags else -1),
-        f"[{pod}/{container}] " * flags.is_on("prefix"),
-    )
+    tail = flags.number("tail", 10 if "selector" in flags else -1)
+    prefix = f"[{pod}/{container}] " if flags.is_on("prefix") or flags.is_on("all-pods") else ""
     query = {name: "true" * flags.is_on(name) for name in ("follow", "previous", "timestamps")}
     query |= {"tailLines": "" if tail == -1 else str(tail), "sinceSeconds": str(math.ceil(k.duration_s("since")) or "")}
+    query |= {"sinceTime": flags.text("since-time"), "limitBytes": flags.text("limit-bytes")}
     async with k.stream(pod.path("log"), "*/*", container=container, **query) as pieces:
         async for piece in pieces:
             *lines, rest = (rest + decoder.decode(piece)).split("\n")

@@ -5,6 +5,7 @@ import re
 from kajitori.api.columns.cells import at
 from kajitori.api.meta import Object, labels_of
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
+from kajitori.learn.shell.kubectl.edits import edit
 from kajitori.learn.shell.kubectl.errors import Error
 from kajitori.learn.shell.kubectl.generators import only_name, parse_labels, port_number, required, submit
 from kajitori.learn.shell.kubectl.targets import select
@@ -20,7 +21,7 @@ _SELECTORS = {
 _RULE = re.compile(r"([\w*.-]*)(/[^=]*)=([\w-]+:[\w-]+)(,tls(?:=([\w.-]*))?)?", re.ASCII)
 
 
-def _number_or_name(text: str) -> int | str:
+def number_or_name(text: str) -> int | str:
     return int(text) if re.fullmatch("[0-9]{1,9}", text) else text
 
 
@@ -39,10 +40,22 @@ async def expose(k: Kubectl) -> None:
                 "type": flags.text("type"),
                 "clusterIP": flags.text("cluster-ip"),
                 "sessionAffinity": affinity,
+                "externalIPs": flags.every("external-ip"),
             }
             labels = parse_labels(flags.text("labels")) if "labels" in flags else labels_of(target.obj)
             metadata = {"name": flags.text("name") or target.name[:63], "labels": labels}
             await submit(k, "services", {"metadata": metadata, "spec": spec}, operation="exposed")
+
+
+async def set_selector(k: Kubectl) -> None:
+    if not k.flags.words:
+        raise Error("one selector is required")
+    *words, text = k.flags.words
+    for target in await select(k, words):
+        if target.kind.qualified_name != "services":
+            raise Error("setting a selector is only supported for Services")
+        await edit(k, target, lambda obj: obj["spec"].update(selector=parse_labels(text)))
+        k.report(target, "selector updated")
 
 
 def _selector(target: Target) -> Object:
@@ -74,7 +87,7 @@ def _ports(k: Kubectl, target: Target) -> list[Object]:
         wanted = flags.every("protocol")[-1:] or protocols.get(number, ["TCP"])
         for protocol in wanted:
             name = f"port-{position}-{protocol.lower()}" if wanted[1:] else f"port-{position}" * (len(numbers) > 1)
-            to = _number_or_name(flags.text("target-port") or str(number))
+            to = number_or_name(flags.text("target-port") or str(number))
             ports.append({"name": name, "port": number, "protocol": protocol, "targetPort": to})
     return ports
 
@@ -89,7 +102,7 @@ async def service(k: Kubectl) -> None:
         port, _, to = text.partition(":")
         numbers = {
             "port": port_number(port),
-            "targetPort": _number_or_name(to or port),
+            "targetPort": number_or_name(to or port),
             "nodePort": flags.number("node-port"),
         }
         ports.append({"name": text.replace(":", "-"), "protocol": "TCP", **numbers})
@@ -136,4 +149,4 @@ async def ingress(k: Kubectl) -> None:
 
 def _backend(text: str) -> Object:
     name, _, port = text.partition(":")
-    return {"service": {"name": name, "port": {"number" if port.isdigit() else "name": _number_or_name(port)}}}
+    return {"service": {"name": name, "port": {"number" if port.isdigit() else "name": number_or_name(port)}}}

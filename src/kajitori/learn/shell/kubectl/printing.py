@@ -11,6 +11,7 @@ from kajitori.api.values.go_text import go_text, quoted
 from kajitori.api.values.json_path import Unfit, compile_path
 from kajitori.learn.shell.flags import Flags
 from kajitori.learn.shell.kubectl.errors import Error, unavailable
+from kajitori.learn.shell.kubectl.go_template import Template, TemplateError
 from kajitori.learn.shell.kubectl.tabs import Columns
 from kajitori.learn.shell.kubectl.yaml_text import yaml_text
 
@@ -35,18 +36,29 @@ def printer_for(flags: Flags, *, has_tables: bool) -> Printer | None:
     if not output or (has_tables and output == "wide"):
         return None
     if output.lower() == "json":
-        return lambda obj: json_text(obj if keeps else _without_managers(obj), 4) + "\n"
+        return lambda obj: json_text(obj if keeps else without_managers(obj), 4) + "\n"
     if output.lower() == "yaml":
         separators = iter([""])
-        return lambda obj: next(separators, "---\n") + yaml_text(obj if keeps else _without_managers(obj))
+        return lambda obj: next(separators, "---\n") + yaml_text(obj if keeps else without_managers(obj))
     if output == "name":
         return lambda obj: "".join(f"{_name(each)}\n" for each in _items(obj))
-    if name == "jsonpath":
-        return _json_path(argument)
+    if build := {
+        "jsonpath": _json_path,
+        "jsonpath-as-json": _json_matches,
+        "go-template": _go_template,
+        "template": _go_template,
+    }.get(name):
+        if not argument:
+            raise Error("template format specified but no template given")
+        return build(argument)
     if name == "custom-columns" and has_tables:
         return _custom_columns(argument, has_headers=not flags.is_on("no-headers"))
-    formats = "json, yaml, name, jsonpath=..." + ", wide, custom-columns=..." * has_tables
-    raise unavailable(f"the output format {quoted(name)}", f"use one of {formats}")
+    formats = "json, yaml, name, jsonpath=..., go-template=..." + ", wide, custom-columns=..." * has_tables
+    raise unavailable(
+        f"the output format {quoted(name)}",
+        f"use one of {formats}",
+        ja=f"出力形式{quoted(name)}はここでは使えません。使える形式: {formats}",
+    )
 
 
 def as_list(objects: list[Object], metadata: Object) -> Object:
@@ -57,9 +69,11 @@ def _items(obj: Object) -> list[Object]:
     return obj["items"] if obj.get("kind") == "List" else [obj]
 
 
-def _without_managers(obj: Object) -> Object:
-    if obj.get("kind") == "List":
-        return obj | {"items": [_without_managers(each) for each in obj["items"]]}
+def without_managers(obj: Object) -> Object:
+    if "metadata" not in obj:
+        return obj
+    if obj.get("kind", "").endswith("List") and "items" in obj:
+        return obj | {"items": [without_managers(each) for each in obj["items"]]}
     return obj | {"metadata": {key: value for key, value in obj["metadata"].items() if key != "managedFields"}}
 
 
@@ -96,9 +110,27 @@ def _custom_columns(specification: str, *, has_headers: bool) -> Printer:
     return text
 
 
+def _go_template(text: str) -> Printer:
+    try:
+        template = Template(text)
+    except TemplateError as error:
+        raise Error(f"error parsing template {text}, template: output:1: {error}\n") from None
+
+    def execute(obj: Object) -> str:
+        try:
+            return template.execute(obj)
+        except TemplateError as error:
+            raise Error(f"error executing template {quoted(text)}: {error}") from None
+
+    return execute
+
+
+def _json_matches(text: str) -> Printer:
+    find = relaxed_path(text)
+    return lambda obj: json_text(find(obj), 4) + "\n"
+
+
 def _json_path(text: str) -> Printer:
-    if not text:
-        raise Error("template format specified but no template given")
     try:
         template = _template(iter(_ACTION.split(text)))
     except ValueError as error:

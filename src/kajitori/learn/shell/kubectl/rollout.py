@@ -24,7 +24,7 @@ _OWN_ANNOTATIONS = (
 
 async def _workloads(k: Kubectl, lacking: str = "") -> list[Target]:
     """`lacking` is the error for another kind."""
-    if not k.flags.words and "filename" not in k.flags:
+    if not k.flags.words and not k.has_manifests:
         raise Error("required resource not specified")
     targets = await select(k, k.flags.words, lists=True)
     for each in targets:
@@ -55,11 +55,9 @@ class _Counts(dict[str, int]):
 
 
 def _of_deployment(name: str, obj: Object, now: _Counts) -> str:
-    waiting, wanted, updated = (
-        f'Waiting for deployment "{name}" rollout to finish:',
-        obj["spec"]["replicas"],
-        now["updatedReplicas"],
-    )
+    waiting = f'Waiting for deployment "{name}" rollout to finish:'
+    wanted = obj["spec"]["replicas"]
+    updated = now["updatedReplicas"]
     if obj["metadata"]["generation"] > now["observedGeneration"]:
         return "Waiting for deployment spec update to be observed..."
     if (condition_of(obj, "Progressing") or {}).get("reason") == "ProgressDeadlineExceeded":
@@ -80,7 +78,8 @@ def _require_rolling_update(obj: Object) -> None:
 
 def _of_daemon_set(name: str, obj: Object, now: _Counts) -> str:
     _require_rolling_update(obj)
-    waiting, wanted = f'Waiting for daemon set "{name}" rollout to finish:', now["desiredNumberScheduled"]
+    waiting = f'Waiting for daemon set "{name}" rollout to finish:'
+    wanted = now["desiredNumberScheduled"]
     if obj["metadata"]["generation"] > now["observedGeneration"]:
         return "Waiting for daemon set spec update to be observed..."
     if now["updatedNumberScheduled"] < wanted:
@@ -92,7 +91,8 @@ def _of_daemon_set(name: str, obj: Object, now: _Counts) -> str:
 
 def _of_stateful_set(_name: str, obj: Object, now: _Counts) -> str:
     _require_rolling_update(obj)
-    wanted, updated = obj["spec"]["replicas"], now["updatedReplicas"]
+    wanted = obj["spec"]["replicas"]
+    updated = now["updatedReplicas"]
     if obj["metadata"]["generation"] > now["observedGeneration"]:
         return "Waiting for statefulset spec update to be observed..."
     if now["readyReplicas"] < wanted:
@@ -136,7 +136,8 @@ async def history(k: Kubectl) -> None:
 
 
 async def undo(k: Kubectl) -> None:
-    number, k.manager = k.flags.number("to-revision"), "kubectl"
+    number = k.flags.number("to-revision")
+    k.manager = "kubectl"
     for target in await _workloads(k, 'no rollbacker has been implemented for "{}"'):
         if ANNOTATION_LAST_APPLIED in annotations_of(target.obj):
             k.note(
@@ -147,7 +148,8 @@ async def undo(k: Kubectl) -> None:
                 "file instead."
             )
         with k.continuing():
-            revisions, is_deployment = await revisions_of(k, target), target.kind.kind == "Deployment"
+            revisions = await revisions_of(k, target)
+            is_deployment = target.kind.kind == "Deployment"
             if number and number not in revisions:
                 raise Error(f"unable to find specified revision {number} in history")
             if not number and len(revisions) < 2:
@@ -155,7 +157,8 @@ async def undo(k: Kubectl) -> None:
                 raise Error(missing if is_deployment else "no last revision to roll back to")
             revision = revisions[number or list(revisions)[-2]]
             if k.dry_run == "client":
-                k.report(target, "will roll back to " * (not is_deployment) + "".join(pod_template(revision.template)))
+                template = "".join(pod_template(revision.template))
+                k.report(target, template if is_deployment else f"will roll back to {template}")
             else:
                 k.report(target, await _roll_back(k, target, revision, number))
 
@@ -180,29 +183,46 @@ async def _roll_back(k: Kubectl, target: Target, revision: Revision, number: int
     return "rolled back"
 
 
-async def change(k: Kubectl) -> None:
-    """`restart`, `pause` and `resume`."""
-    verb = k.name.split()[1]
-
-    def changed(obj: Object) -> None:
-        is_paused = at(obj, "spec.paused", False)
-        if target.kind.qualified_name not in (_WORKLOADS if verb == "restart" else _WORKLOADS[:1]):
-            raise Error(f"{subject} {verb.removesuffix('e')}ing is not supported")
-        if is_paused == (verb != "resume"):
-            states = {"pause": "is already paused", "resume": "is not paused"}
-            raise Error(f"{subject} " + states.get(verb, "can't restart paused deployment (run rollout resume first)"))
-        if verb == "restart":
-            annotations = obj["spec"]["template"]["metadata"].setdefault("annotations", {})
-            annotations["kubectl.kubernetes.io/restartedAt"] = timestamp(k.clock.now())
-        elif not obj["spec"].pop("paused", False):
-            obj["spec"]["paused"] = True
+async def restart(k: Kubectl) -> None:
+    def stamp_template(obj: Object) -> None:
+        annotations = obj["spec"]["template"]["metadata"].setdefault("annotations", {})
+        annotations["kubectl.kubernetes.io/restartedAt"] = timestamp(k.clock.now())
 
     for target in await _workloads(k):
-        subject = f'{target.kind.qualified_name} "{target.name}"'
         with k.continuing():
-            if not await edit(k, target, changed, "failed to patch:"):
+            if target.kind.qualified_name not in _WORKLOADS:
+                raise _error_about(target, "restarting is not supported")
+            if at(target.obj, "spec.paused"):
+                raise _error_about(target, "can't restart paused deployment (run rollout resume first)")
+            if not await edit(k, target, stamp_template, "failed to patch:"):
                 raise Error(
                     f"failed to create patch for {target.name}: if restart has already been triggered within the past "
                     "second, please wait before attempting to trigger another"
                 )
-            k.report(target, f"{verb.removesuffix('e')}ed")
+            k.report(target, "restarted")
+
+
+async def pause(k: Kubectl) -> None:
+    for target in await _workloads(k):
+        with k.continuing():
+            if target.kind.qualified_name != "deployments.apps":
+                raise _error_about(target, "pausing is not supported")
+            if at(target.obj, "spec.paused"):
+                raise _error_about(target, "is already paused")
+            await edit(k, target, lambda obj: obj["spec"].update(paused=True), "failed to patch:")
+            k.report(target, "paused")
+
+
+async def resume(k: Kubectl) -> None:
+    for target in await _workloads(k):
+        with k.continuing():
+            if target.kind.qualified_name != "deployments.apps":
+                raise _error_about(target, "resuming is not supported")
+            if not at(target.obj, "spec.paused"):
+                raise _error_about(target, "is not paused")
+            await edit(k, target, lambda obj: obj["spec"].pop("paused"), "failed to patch:")
+            k.report(target, "resumed")
+
+
+def _error_about(target: Target, problem: str) -> Error:
+    return Error(f'{target.kind.qualified_name} "{target.name}" {problem}')

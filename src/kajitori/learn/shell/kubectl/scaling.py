@@ -18,6 +18,9 @@ async def scale(k: Kubectl) -> None:
         raise Error("no objects passed to scale")
     k.manager = "kubectl"
     for target in targets:
+        current = target.obj.get("spec", {}).get("replicas", 0)
+        if (expected := k.flags.number("current-replicas", -1)) not in (-1, current):
+            raise Error(f"Expected replicas to be {expected}, was {current}")
         if k.dry_run != "client":
             await k.write("PATCH", target.path("scale"), {"spec": {"replicas": replicas}}, MERGE)
         target.obj["spec"]["replicas"] = replicas

@@ -1,7 +1,7 @@
 """Finds the objects that a command line names: `pods`, `pod a b`, `pod/a svc/b`, `-l` and `-f`."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -11,9 +11,10 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors.label_query import parse_label_selector
 from kajitori.api.values.go_text import quoted
-from kajitori.api.yaml_documents import YamlError, load_yaml, yaml_error
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
 from kajitori.learn.shell.kubectl.errors import Error, joined, unavailable
+from kajitori.learn.shell.kubectl.kustomize import build
+from kajitori.learn.shell.kubectl.sources import list_sources, parse_documents, read_source
 
 _NO_RESOURCE = """You must provide one or more resources by argument or filename.
 Example resource specifications include:
@@ -25,7 +26,6 @@ _TYPE_AND_SLASH = (
     "there is no need to specify a resource type as a separate argument when passing arguments in resource/name form "
     "(e.g. 'kubectl get resource/<resource_name>' instead of 'kubectl get resource resource/<resource_name>'"
 )
-_SUFFIXES = (".json", ".yaml", ".yml")
 
 
 def selectors(k: Kubectl) -> dict[str, str]:
@@ -50,8 +50,12 @@ def listed(kind: Resource, items: list[Object] | None) -> list[Target]:
 
 
 async def read(k: Kubectl, target: Target, accept: str = "application/json", **query: Any) -> Object:
+    if (subresource := k.flags.text("subresource")) not in ("", "status", "scale", "resize"):
+        raise Error(f"invalid subresource value: {quoted(subresource)}. Must be one of [status scale resize]")
+    if subresource and not target.name:
+        raise unavailable("--subresource without a name", ja="--subresourceにはオブジェクトの名前が必要です")
     try:
-        return await k.read(target.path(), accept, **query, **({} if target.name else selectors(k)))
+        return await k.read(target.path(subresource), accept, **query, **({} if target.name else selectors(k)))
     except NotFound:
         if target.name and target.namespace not in ("", "default"):
             try:
@@ -73,7 +77,7 @@ async def queries(k: Kubectl, words: Sequence[str], *, lists: bool = False) -> l
     """The objects and collections to read."""
     if k.flags.is_on("all") and k.flags.text("selector"):
         raise Error("setting 'all' parameter but found a non empty selector. ")
-    if "filename" in k.flags:
+    if k.has_manifests:
         if words:
             raise Error(
                 "when paths, URLs, or stdin is provided as input, you may not specify resource arguments as well"
@@ -135,48 +139,23 @@ def _checked(target: Target) -> Target:
 
 
 async def from_files(k: Kubectl) -> list[Target]:
-    """The objects of `-f`. Documents with errors are added to `k.errors`."""
-    found: list[Target] = []
-    for name in _file_names(k):
+    """The objects of `-f` or `-k`. Documents with errors are added to `k.errors`."""
+    sources: list[tuple[str, Iterable[Any]]] = []
+    if "kustomize" in k.flags:
+        if "filename" in k.flags:
+            raise Error("only one of -f or -k can be specified")
+        sources.append((k.flags.text("kustomize"), await build(k, k.flags.text("kustomize"))))
+    for name in list_sources(k):
         source = "STDIN" if name == "-" else name
+        sources.append((source, parse_documents(k, await read_source(k, name), source)))
+    found: list[Target] = []
+    for source, documents in sources:
         with k.continuing():
-            for document in _documents(await k.call.read(name), source):
-                is_list = isinstance(document, dict) and str(document.get("kind")).endswith("List")
-                for each in document["items"] if is_list and isinstance(document.get("items"), list) else [document]:
-                    with k.continuing():
-                        found.append(await _of_document(k, each, source))
+            for document in documents:
+                with k.continuing():
+                    found.append(await _of_document(k, document, source))
     wanted = parse_label_selector(k.flags.text("selector"))
     return [each for each in found if wanted.matches(each.obj["metadata"].get("labels"))]
-
-
-def _file_names(k: Kubectl) -> list[str]:
-    names, files = list[str](), k.call.context.files
-    for name in k.flags.listed("filename"):
-        if "://" in name:
-            raise unavailable("reading a URL", "paste the manifest into a file")
-        if name in (".", "./"):
-            if not (manifests := sorted(each for each in files if each.endswith(_SUFFIXES))):
-                raise Error(f"error reading [{name}]: recognized file extensions are [{' '.join(_SUFFIXES)}]")
-            names += manifests
-        elif name == "-" or name.removeprefix("./") in files:
-            names.append(name)
-        else:
-            raise Error(f"the path {quoted(name)} does not exist")
-    return names
-
-
-def _documents(text: str, source: str) -> Iterator[Any]:
-    parts = re.split(r"(?m)(^---[ \t]*(?:#.*)?(?:\r?\n|\Z)|(?<=^\})\n(?=\{))", text)
-    for place in range(0, len(parts), 2):
-        try:
-            if (document := load_yaml(parts[place])) is not None:
-                yield document
-        except YamlError as error:
-            message = f"error parsing {source}: error converting YAML to JSON: {yaml_error(error)}"
-            if place and (mark := getattr(error, "problem_mark", None)):  # kubectl counts from the document's start
-                line = "".join(parts[:place]).count("\n") + mark.line + 1
-                message += f"\nnote: this is at line {line} of {source}"
-            raise Error(message) from None
 
 
 async def _of_document(k: Kubectl, obj: Any, source: str) -> Target:

@@ -9,15 +9,19 @@ from kajitori.api.meta import Object
 from kajitori.api.values.go_text import go_text, quoted
 from kajitori.learn.shell.kubectl.command import Kubectl
 from kajitori.learn.shell.kubectl.delete import timed_out, until_gone
-from kajitori.learn.shell.kubectl.errors import Error, unavailable
+from kajitori.learn.shell.kubectl.errors import Error
 from kajitori.learn.shell.kubectl.printing import relaxed_path
 from kajitori.learn.shell.kubectl.targets import select
 
 
 async def wait(k: Kubectl) -> None:
-    if len(k.flags.every("for")) > 1:
-        raise unavailable("more than one --for", "join two commands with &&")
-    wanted = k.flags.text("for")
+    for wanted in sorted(k.flags.every("for") or [""], key=lambda each: each != "create"):
+        await _wait_for(k, wanted)
+        if k.errors:
+            break
+
+
+async def _wait_for(k: Kubectl, wanted: str) -> None:
     is_deletion, holds = wanted.lower() == "delete", _condition(wanted)
     targets = await select(k, k.flags.words, fetch=wanted.lower() != "create")
     if is_deletion:

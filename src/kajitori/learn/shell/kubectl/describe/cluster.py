@@ -1,4 +1,4 @@
-"""The description of nodes, namespaces, ConfigMaps and Secrets."""
+"""The description of nodes, namespaces, quotas, limit ranges, ConfigMaps and Secrets."""
 
 from base64 import b64decode
 from collections.abc import Iterable
@@ -134,19 +134,35 @@ async def namespace(k: Kubectl, target: Target) -> Iterable[str]:
     for each in quotas:
         lines += fields({"Name": name_of(each), "Scopes": ", ".join(sorted(at(each, "spec.scopes", ()))) or None}, 1)
         lines.append("  Resource\tUsed\tHard\n  --------\t---\t---\n")
-        used = at(each, "status.used", {})
-        lines += (
-            f"  {name}\t{used.get(name, 0)}\t{hard}\n" for name, hard in sorted(at(each, "status.hard", {}).items())
-        )
+        lines += (f"  {name}\t{used}\t{hard}\n" for name, used, hard in _quota_rows(each))
+    if not ranges:
+        return *lines, "\nNo LimitRange resource.\n"
+    return *lines, "\nResource Limits\n", *_limit_table(ranges, " ")
+
+
+def _quota_rows(obj: Object) -> list[tuple[str, str, str]]:
+    used = at(obj, "status.used", {})
+    return [(name, used.get(name, "0"), hard) for name, hard in sorted(at(obj, "status.hard", {}).items())]
+
+
+def _limit_table(ranges: list[Object], indent: str) -> Lines:
     rows = [
         (limit["type"], name, *(limit.get(field, {}).get(name, "-") for field in _LIMITS.values()))
         for each in ranges
         for limit in each["spec"]["limits"]
         for name in sorted({name for field in _LIMITS.values() for name in limit.get(field, ())})
     ]
-    if not ranges:
-        return *lines, "\nNo LimitRange resource.\n"
-    return *lines, "\nResource Limits\n", *table(("Type", "Resource", *_LIMITS), rows, " ")
+    return table(("Type", "Resource", *_LIMITS), rows, indent)
+
+
+async def quota(_: Kubectl, target: Target) -> Iterable[str]:
+    scopes = ", ".join(sorted(at(target.obj, "spec.scopes", ()))) or None
+    names = fields({"Name": target.name, "Namespace": target.namespace, "Scopes": scopes})
+    return *names, *table(("Resource", "Used", "Hard"), _quota_rows(target.obj), "")
+
+
+async def limit_range(_: Kubectl, target: Target) -> Iterable[str]:
+    return *fields({"Name": target.name, "Namespace": target.namespace}), *_limit_table([target.obj], "")
 
 
 async def config_map(_: Kubectl, target: Target) -> Iterable[str]:

@@ -9,7 +9,7 @@ from kajitori.api.meta import Object, annotations_of, labels_of, uid_of
 from kajitori.api.values.go_text import go_text
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
-from kajitori.learn.shell.kubectl.describe import cluster, networking, pods, workloads
+from kajitori.learn.shell.kubectl.describe import access, cluster, networking, pods, storage, workloads
 from kajitori.learn.shell.kubectl.describe.lines import NONE, Lines, annotations, labels, table
 from kajitori.learn.shell.kubectl.differences import definition
 from kajitori.learn.shell.kubectl.errors import Error
@@ -18,12 +18,28 @@ from kajitori.learn.shell.kubectl.get import SEE_RESOURCES
 from kajitori.learn.shell.kubectl.tabs import tabbed
 from kajitori.learn.shell.kubectl.targets import select
 
-DESCRIBERS: dict[str, Callable[[Kubectl, Target], Awaitable[Iterable[str]]]] = {
+_Describer = Callable[[Kubectl, Target], Awaitable[Iterable[str]]]
+_WITHOUT_EVENTS: dict[str, _Describer] = {
+    "namespaces": cluster.namespace,
+    "secrets": cluster.secret,
+    "resourcequotas": cluster.quota,
+    "limitranges": cluster.limit_range,
+    "networkpolicies.networking.k8s.io": networking.network_policy,
+    "roles.rbac.authorization.k8s.io": access.role,
+    "clusterroles.rbac.authorization.k8s.io": access.role,
+    "rolebindings.rbac.authorization.k8s.io": access.binding,
+    "clusterrolebindings.rbac.authorization.k8s.io": access.binding,
+}
+DESCRIBERS: dict[str, _Describer] = {
+    **_WITHOUT_EVENTS,
     "pods": pods.pod,
     "nodes": cluster.node,
-    "namespaces": cluster.namespace,
     "configmaps": cluster.config_map,
-    "secrets": cluster.secret,
+    "serviceaccounts": access.service_account,
+    "persistentvolumeclaims": storage.claim,
+    "persistentvolumes": storage.volume,
+    "storageclasses.storage.k8s.io": storage.storage_class,
+    "statefulsets.apps": workloads.stateful_set,
     "services": networking.service,
     "endpointslices.discovery.k8s.io": networking.endpoint_slice,
     "ingresses.networking.k8s.io": networking.ingress,
@@ -34,13 +50,12 @@ DESCRIBERS: dict[str, Callable[[Kubectl, Target], Awaitable[Iterable[str]]]] = {
     "cronjobs.batch": workloads.cron_job,
     "horizontalpodautoscalers.autoscaling": workloads.autoscaler,
 }
-_WITHOUT_EVENTS = ("namespaces", "secrets")
 _IN_HEAD = ("managedFields", "name", "namespace", "labels", "annotations")
 
 
 async def describe(k: Kubectl) -> None:
     words = k.flags.words
-    if not words and "filename" not in k.flags:
+    if not words and not k.has_manifests:
         raise Error(f"You must specify the type of resource to describe. {SEE_RESOURCES}\n")
     targets = await select(k, words, lists=True)
     with_events = k.flags.is_on("show-events", default=len(targets) == 1 and not k.errors)
@@ -59,7 +74,12 @@ async def describe(k: Kubectl) -> None:
 async def _text(k: Kubectl, target: Target, *, with_events: bool) -> str:
     name = target.kind.qualified_name
     if name not in DESCRIBERS and definition(target.kind):
-        k.warn(f"kubectl's own layout for {name} is not available here, so all fields are listed")
+        k.warn(
+            k.call.context.text(
+                f"kubectl's own layout for {name} is not available here, so all fields are listed",
+                f"{name}はkubectlと同じ形式で表示できないため、すべてのフィールドを表示します",
+            )
+        )
     text = "".join(await DESCRIBERS.get(name, _generic)(k, target))
     if not with_events or name in _WITHOUT_EVENTS or (events := await _events(k, target)) is None:
         return tabbed(text)

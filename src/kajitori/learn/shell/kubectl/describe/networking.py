@@ -1,4 +1,4 @@
-"""The description of Services, EndpointSlices and Ingresses."""
+"""The description of Services, EndpointSlices, Ingresses and NetworkPolicies."""
 
 from collections.abc import Iterable
 
@@ -7,7 +7,7 @@ from kajitori.api.columns.cells import at
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, labels_of
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
-from kajitori.learn.shell.kubectl.describe.lines import NONE, UNSET, annotations, fields, head, labels, table
+from kajitori.learn.shell.kubectl.describe.lines import NONE, UNSET, Lines, annotations, fields, head, labels, table
 
 
 async def _slices(k: Kubectl, namespace: str, service: str) -> list[Object]:
@@ -109,3 +109,38 @@ async def _backend(k: Kubectl, namespace: str, backend: Object) -> str:
         return f"{name}:{port} ({_endpoints(await _slices(k, namespace, name), port_name)})"
     except StatusError as error:
         return f"{name}:{port} (<error: {error}>)"
+
+
+async def network_policy(_: Kubectl, target: Target) -> Iterable[str]:
+    spec = target.obj["spec"]
+    created = target.obj["metadata"]["creationTimestamp"].replace("T", " ").replace("Z", " +0000 UTC")
+    if (selector := cells.selector(spec["podSelector"])) == NONE:
+        selector += " (Allowing the specific traffic to all pods in this namespace)"
+    lines = [*head(target.obj, {"Created on": created}), f"Spec:\n  PodSelector:     {selector}\n"]
+    for direction, side in (("ingress", "from"), ("egress", "to")):
+        if direction.title() not in spec["policyTypes"]:
+            lines.append(f"  Not affecting {direction} traffic\n")
+            continue
+        rules = "    ----------\n".join("".join(_policy_rule(each, side)) for each in spec.get(direction, ()))
+        lines.append(f"  Allowing {direction} traffic:\n")
+        lines.append(rules or f"    {NONE} (Selected pods are isolated for {direction} connectivity)\n")
+    return *lines, f"  Policy Types: {', '.join(spec['policyTypes'])}\n"
+
+
+def _policy_rule(rule: Object, side: str) -> Lines:
+    if not rule.get("ports"):
+        yield "    To Port: <any> (traffic allowed to all ports)\n"
+    for port in rule.get("ports", ()):
+        numbers = f" Range: {port['port']}-{port['endPort']}" if "endPort" in port else f": {port.get('port', '<nil>')}"
+        yield f"    To Port{numbers}/{port['protocol']}\n"
+    if not rule.get(side):
+        end = "source" if side == "from" else "destination"
+        yield f"    {side.title()}: <any> (traffic not restricted by {end})\n"
+    for peer in rule.get(side, ()):
+        yield f"    {side.title()}:\n"
+        for kind in ("namespace", "pod"):
+            if f"{kind}Selector" in peer:
+                yield f"      {kind.title()}Selector: {cells.selector(peer[f'{kind}Selector'])}\n"
+        if block := peer.get("ipBlock"):
+            yield f"      IPBlock:\n        CIDR: {block['cidr']}\n"
+            yield f"        Except: {', '.join(block.get('except', ()))}\n"

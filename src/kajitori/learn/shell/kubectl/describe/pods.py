@@ -43,6 +43,7 @@ _VOLUMES: dict[str, tuple[str, dict[str, tuple[str, object]]]] = {
         "PersistentVolumeClaim (a reference to a PersistentVolumeClaim in the same namespace)",
         {"ClaimName": ("claimName", ""), "ReadOnly": ("readOnly", False)},
     ),
+    "local": ("LocalVolume (a persistent volume backed by local storage on a node)", {"Path": ("path", "")}),
     "projected": ("Projected (a volume that contains injected data from multiple sources)", {}),
     "downwardAPI": ("DownwardAPI (a volume populated by information about the pod)", {}),
 }
@@ -238,13 +239,17 @@ def _variable(variable: Object, container: Object, pod: Object) -> str:
     return str(variable.get("value", "")).replace("\n", "\n      \t")
 
 
+def volume_source(kind: str, source: Object) -> Lines:
+    text, shown = _VOLUMES.get(kind, (f"{kind} (its details are not available here: use kubectl get -o yaml)", {}))
+    return fields({"Type": text} | {title: source.get(*field) for title, field in shown.items()}, 2)
+
+
 def _volumes(spec: Object, indent: str) -> Lines:
     yield f"{indent}Volumes:\n" if "volumes" in spec else f"{indent}Volumes:\t{NONE}\n"
     for volume in spec.get("volumes", ()):
         kind, source = next((each for each in volume.items() if each[0] != "name"), ("", dict[str, Any]()))
-        text, shown = _VOLUMES.get(kind, (f"{kind} (its details are not available here: use kubectl get -o yaml)", {}))
         yield f"  {indent[:1]}{volume['name']}:\n"
-        yield from fields({"Type": text} | {title: source.get(*field) for title, field in shown.items()}, 2)
+        yield from volume_source(kind, source)
         if kind == "downwardAPI":
             yield "    Items:\n"
             for each in source.get("items", ()):

@@ -9,7 +9,18 @@ from kajitori.api.meta import Object, name_of
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.durations import human_duration
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
-from kajitori.learn.shell.kubectl.describe.lines import NONE, UNSET, Lines, conditions, controller, date, fields, head
+from kajitori.learn.shell.kubectl.describe.lines import (
+    NONE,
+    UNSET,
+    Lines,
+    conditions,
+    controller,
+    date,
+    fields,
+    head,
+    labels,
+    section,
+)
 from kajitori.learn.shell.kubectl.describe.pods import pod_template
 from kajitori.learn.shell.kubectl.revisions import owned, without_hash
 
@@ -83,6 +94,38 @@ async def replica_set(k: Kubectl, target: Target) -> Iterable[str]:
         *pod_template(obj["spec"]["template"]),
         *conditions(obj, "type", "status", "reason", padded=1),
     )
+
+
+async def stateful_set(k: Kubectl, target: Target) -> Iterable[str]:
+    obj = target.obj
+    spec = obj["spec"]
+    rolling = spec["updateStrategy"].get("rollingUpdate", {})
+    retention = spec.get("persistentVolumeClaimRetentionPolicy", {})
+    claims = spec.get("volumeClaimTemplates", ())
+    return (
+        *head(obj, _created(obj) | _selector(obj)),
+        *fields(
+            {"Service Name": spec.get("serviceName") or None, "Pod Management Policy": spec["podManagementPolicy"]}
+        ),
+        f"Replicas:\t{spec['replicas']} desired | {_counts(obj)['replicas']} total\n",
+        f"Update Strategy:\t{spec['updateStrategy']['type']}\n",
+        *fields({"Partition": rolling.get("partition"), "MaxUnavailable": rolling.get("maxUnavailable")}, 1),
+        *section(
+            "Persistent Volume Claim Retention Policy", {f"W{key[1:]}": each for key, each in sorted(retention.items())}
+        ),
+        await _pods_status(k, target),
+        *pod_template(spec["template"]),
+        "Volume Claims:\n" if claims else f"Volume Claims:\t{NONE}\n",
+        *(line for claim in claims for line in _claim_template(claim)),
+    )
+
+
+def _claim_template(claim: Object) -> Lines:
+    yield from fields({"Name": name_of(claim), "StorageClass": at(claim, "spec.storageClassName", "")}, 1)
+    yield labels("  Labels", at(claim, "metadata.labels"))
+    yield labels("  Annotations", at(claim, "metadata.annotations"))
+    capacity = at(claim, "spec.resources.requests.storage", "<default>")
+    yield from fields({"Capacity": capacity, "Access Modes": at(claim, "spec.accessModes", [])}, 1)
 
 
 async def daemon_set(k: Kubectl, target: Target) -> Iterable[str]:

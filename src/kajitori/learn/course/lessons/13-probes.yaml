@@ -1,0 +1,121 @@
+apiVersion: course.kajitori.io/v1
+kind: Lesson
+name: probes
+title: {en: Health checks with probes, ja: Probeによるヘルスチェック}
+summary: {en: Running does not mean working, ja: 「動いている」と「使える」は違う}
+requires: {containers: true}
+setup:
+- apiVersion: v1
+  kind: Service
+  metadata: {name: web}
+  spec: {selector: {app: web}, ports: [{port: 80}]}
+steps:
+- title: {en: Fix a readiness probe, ja: Readiness Probeを直す}
+  explanation:
+    en: |
+      A process can run and still be unable to serve. The kubelet finds out with a [probe](https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#container-probes), a check that it repeats every few seconds. While its **readiness probe** fails, a pod gets no requests from a Service.
+
+      ![A Service sends requests only to the pod whose probe succeeds](probes.svg)
+    ja: |
+      プロセスが動いていても、リクエストを処理できるとは限りません。そこでkubeletは、[Probe](https://kubernetes.io/ja/docs/concepts/workloads/pods/pod-lifecycle/#container-probes)と呼ばれる検査を数秒ごとに行います。**Readiness Probe**に失敗している間、そのPodにはServiceからリクエストが届きません。
+
+      ![Serviceは、Probeに成功したPodだけにリクエストを送る](probes.svg)
+  task:
+    en: Apply `probes.yaml`. The pods run, but stay at `0/1`. Find the reason with `kubectl events`, fix the file, and apply it again.
+    ja: "`probes.yaml`を適用すると、Podは起動しますが`0/1`のままです。`kubectl events`で原因を調べ、ファイルを直してもう一度適用しましょう。"
+  hint:
+    en: nginx listens on port 80. Which port does the readiness probe ask?
+    ja: nginxはポート80で待ち受けています。Readiness Probeは、どのポートを調べているでしょうか。
+  files:
+    probes.yaml: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata:
+        name: web
+      spec:
+        replicas: 2
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            containers:
+            - name: web
+              image: nginx:1.27
+              readinessProbe:
+                httpGet: {path: /index.html, port: 8080}
+                periodSeconds: 2
+  checks:
+  - text: {en: Two pods pass their readiness probe, ja: 2つのPodがReadiness Probeに成功している}
+    expression: size(readyPods) == 2 && size(pods) == 2 && readyPods.all(p, has(p.spec.containers[0].readinessProbe.httpGet))
+  solution: |
+    sed -i s/8080/80/ probes.yaml
+    kubectl apply -f probes.yaml
+  outcome:
+    en: A rolling update waits for this probe too, so a broken version never replaces all working pods.
+    ja: ローリングアップデートも、このProbeの成功を待って進みます。そのため、正常なPodがすべて壊れたバージョンに置き換わることはありません。
+- title: {en: Break one pod, ja: Podを1つ壊す}
+  explanation:
+    en: "`kubectl exec POD -- COMMAND` runs a command inside a container. Without its page, nginx responds with 404, which a probe counts as a failure."
+    ja: "`kubectl exec Pod名 -- コマンド`で、コンテナの中でコマンドを実行できます。ページのファイルがなくなるとnginxは404を返し、Probeは失敗します。"
+  task:
+    en: Delete `/usr/share/nginx/html/index.html` in one of the pods, and watch the requests.
+    ja: 片方のPodで`/usr/share/nginx/html/index.html`を削除し、リクエストの行き先を観察しましょう。
+  hint:
+    en: The command in the container is `rm FILE`. The Tab key completes the pod's name.
+    ja: コンテナの中で実行するコマンドは`rm ファイル名`です。Podの名前はTabキーで補完できます。
+  traffic: http://web
+  checks:
+  - text: {en: "Both pods run, but only one is ready", ja: Podは2つとも動いているが、Readyなのは1つだけ}
+    expression: >-
+      size(readyPods) == 1 && size(pods) == 2 &&
+      pods.all(name, pods[name].status.phase == "Running" && !has(pods[name].metadata.deletionTimestamp))
+  - text: {en: All requests succeed, ja: リクエストはすべて成功する}
+    url: http://web
+    expression: responses.all(r, r.status == 200)
+  solution: kubectl exec {{ readyPods[0].metadata.name }} -- rm /usr/share/nginx/html/index.html
+  outcome:
+    en: After three failures in a row, the Service stopped using the pod. But nothing repairs it.
+    ja: Probeが3回続けて失敗すると、そのPodはServiceの転送先から外れました。ただし、Podは壊れたままです。
+- title: {en: Add a liveness probe, ja: Liveness Probeを追加する}
+  explanation:
+    en: When a **liveness probe** fails, the kubelet restarts the container. It has the same fields as a readiness probe.
+    ja: "**Liveness Probe**に失敗すると、kubeletはコンテナを再起動します。書き方はReadiness Probeと同じです。"
+  task:
+    en: Add a `livenessProbe` for the same page to `probes.yaml`, and apply it.
+    ja: 同じページを調べる`livenessProbe`を`probes.yaml`に追加して、適用しましょう。
+  hint:
+    en: Copy the three lines of `readinessProbe`, and rename the copy.
+    ja: "`readinessProbe`の3行をコピーして、名前を書き換えます。"
+  checks:
+  - text: {en: Two ready pods have the liveness probe, ja: Readyな2つのPodにLiveness Probeがある}
+    expression: readyPods.all(p, p.spec.containers[0].livenessProbe.httpGet.path in ["/", "/index.html"]) && size(readyPods) == 2
+  solution: |
+    cat >> probes.yaml <<EOF
+            livenessProbe:
+              httpGet: {path: /index.html, port: 80}
+              periodSeconds: 2
+    EOF
+    kubectl apply -f probes.yaml
+  outcome:
+    en: For an application that starts slowly, add a **startup probe**. The other two wait until it has succeeded.
+    ja: 起動に時間がかかるアプリケーションには、**Startup Probe**も設定します。これが成功するまで、ほかの2つのProbeは始まりません。
+- title: {en: Watch it recover, ja: 自動復旧を確かめる}
+  explanation:
+    en: A restarted container begins again with the files of its image.
+    ja: 再起動したコンテナのファイルは、イメージの状態に戻ります。
+  task:
+    en: Delete the page in one pod again, and watch the column RESTARTS of `kubectl get pods -w`.
+    ja: もう一度、片方のPodでページを削除して、`kubectl get pods -w`のRESTARTS列を見てみましょう。
+  hint:
+    en: The pods have new names now. Ctrl-C ends the watch.
+    ja: Podの名前は先ほどと変わっています。監視はCtrl-Cで終了します。
+  traffic: http://web
+  checks:
+  - text: {en: A pod is ready again after a restart, ja: 再起動したPodがReadyに戻っている}
+    expression: readyPods.exists(p, p.status.containerStatuses[0].restartCount > 0)
+  solution: kubectl exec {{ readyPods[0].metadata.name }} -- rm /usr/share/nginx/html/index.html
+  outcome:
+    en: Let a liveness probe check only what a restart can fix. If it checks the database, an outage there restarts every pod.
+    ja: Liveness Probeで調べるのは、再起動で直る問題だけにしましょう。データベースまで調べると、データベースの障害ですべてのPodが再起動してしまいます。

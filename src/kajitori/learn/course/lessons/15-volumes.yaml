@@ -1,0 +1,131 @@
+apiVersion: course.kajitori.io/v1
+kind: Lesson
+name: volumes
+title: {en: Volumes and StatefulSets, ja: ボリュームとStatefulSet}
+summary: {en: Data that outlives its pod, ja: Podが消えても残るデータ}
+requires: {containers: true}
+setup:
+- apiVersion: v1
+  kind: Service
+  metadata: {name: db}
+  spec: {clusterIP: None, selector: {app: db}, ports: [{port: 80}]}
+steps:
+- title: {en: A volume for each pod, ja: Podごとにボリュームを用意する}
+  explanation:
+    en: |
+      A container's files disappear with it. For lasting data, a pod uses a **PersistentVolumeClaim** (PVC), and the cluster provides a matching **PersistentVolume** (PV).
+
+      A [StatefulSet](https://kubernetes.io/docs/concepts/workloads/controllers/statefulset/) numbers its pods, and gives each its own claim. Here, nginx stands in for a database.
+
+      ![Each pod has its own claim and volume](volumes.svg)
+    ja: |
+      コンテナの中のファイルは、コンテナと一緒に消えてしまいます。データを残すには、**PersistentVolumeClaim**（PVC）でストレージを要求します。すると、条件に合う**PersistentVolume**（PV）が割り当てられます。
+
+      [StatefulSet](https://kubernetes.io/ja/docs/concepts/workloads/controllers/statefulset/)はPodに番号を付け、それぞれに専用のPVCを作ります。ここでは、nginxをデータベースに見立てます。
+
+      ![Podごとに専用のPVCとPVがある](volumes.svg)
+  task:
+    en: Apply `db.yaml`. Which claim belongs to the pod `db-1`?
+    ja: "`db.yaml`を適用しましょう。Pod `db-1`が使うPVCの名前は何ですか。"
+  hint:
+    en: "`kubectl get pods,pvc` lists both."
+    ja: "`kubectl get pods,pvc`で、両方をまとめて表示できます。"
+  files:
+    db.yaml: |
+      apiVersion: apps/v1
+      kind: StatefulSet
+      metadata:
+        name: db
+      spec:
+        serviceName: db
+        replicas: 2
+        selector:
+          matchLabels: {app: db}
+        template:
+          metadata:
+            labels: {app: db}
+          spec:
+            containers:
+            - name: db
+              image: nginx:1.27
+              workingDir: /usr/share/nginx/html
+              volumeMounts:
+              - {name: data, mountPath: /usr/share/nginx/html}
+        volumeClaimTemplates:
+        - metadata:
+            name: data
+          spec:
+            accessModes: [ReadWriteOnce]
+            resources:
+              requests: {storage: 100Mi}
+  checks:
+  - text: {en: Both pods are ready, ja: 2つのPodがReadyになっている}
+    expression: statefulsets.db.status.readyReplicas == 2
+  - text: {en: The name of the claim, ja: PVCの名前}
+    input: '["data-db-1", "persistentvolumeclaim/data-db-1"]'
+  solution: |
+    kubectl apply -f db.yaml
+    kubectl rollout status statefulset db
+    kubectl get pvc
+  outcome:
+    en: The pods started in order. `db-1` was created only after `db-0` was ready.
+    ja: Podは番号順に起動します。`db-1`は、`db-0`がReadyになってから作成されました。
+- title: {en: Write some data, ja: データを書き込む}
+  explanation:
+    en: The volume is mounted at the container's working directory. Anything outside it, such as `/tmp`, belongs to the container.
+    ja: ボリュームは、コンテナの作業ディレクトリにマウントされています。`/tmp`など、それ以外の場所はコンテナ自身のものです。
+  task:
+    en: Open a shell with `kubectl exec -it db-1 -- sh`. Write `hello` into `note.txt` and into `/tmp/note.txt`, then leave with `exit`.
+    ja: "`kubectl exec -it db-1 -- sh`でシェルを開き、`note.txt`と`/tmp/note.txt`の両方に`hello`と書き込みましょう。シェルは`exit`で終了します。"
+  hint:
+    en: "`echo hello > note.txt` writes the first file."
+    ja: 1つ目のファイルは、`echo hello > note.txt`で作れます。
+  checks:
+  - &note
+    text: {en: "The volume of `db-1` has the note", ja: "`db-1`のボリュームに`note.txt`がある"}
+    url: 'http://{{ pods["db-1"].status.podIP }}/note.txt'
+    expression: responses.all(r, r.body.lowerAscii().contains("hello"))
+  remember: pods["db-1"].metadata.uid
+  solution: kubectl exec db-1 -- sh -c 'echo hello > note.txt; echo hello > /tmp/note.txt'
+  outcome:
+    en: "`db-0` has no such file. Kubernetes does not copy data between replicas; that is the database's job."
+    ja: "`db-0`には、このファイルはありません。レプリカ間でデータを複製するのは、Kubernetesではなくデータベースの役目です。"
+- title: {en: Replace the pod, ja: Podを作り直す}
+  explanation:
+    en: A StatefulSet replaces a pod with one of the same name, and mounts the same claim.
+    ja: StatefulSetは、なくなったPodを同じ名前で作り直し、同じPVCをマウントします。
+  task:
+    en: Delete the pod `db-1`. When it is back, look for both files.
+    ja: Pod `db-1`を削除しましょう。新しいPodが起動したら、2つのファイルが残っているか確かめてください。
+  hint:
+    en: "`kubectl exec db-1 -- ls . /tmp` lists both directories."
+    ja: "`kubectl exec db-1 -- ls . /tmp`で、両方のディレクトリを確認できます。"
+  checks:
+  - text: {en: "`db-1` is a new pod", ja: "`db-1`が新しいPodになっている"}
+    expression: pods["db-1"].metadata.uid != remembered
+  - *note
+  solution: kubectl delete pod db-1
+  outcome:
+    en: The file on the volume is still there, and the one in `/tmp` is gone.
+    ja: ボリューム上のファイルは残り、`/tmp`のファイルは消えました。
+- title: {en: Scale down and clean up, ja: 縮小して片付ける}
+  explanation:
+    en: Scaling down removes the pod with the highest number. Its claim stays, so that a mistake loses no data.
+    ja: レプリカを減らすと、番号の大きいPodから削除されます。操作ミスでデータを失わないよう、PVCは残ります。
+  task:
+    en: Scale `db` to 1 replica, and look at `kubectl get pvc`. Then delete the claim that is no longer used.
+    ja: "`db`のレプリカ数を1にして、`kubectl get pvc`を確認しましょう。そのあと、使われなくなったPVCを削除してください。"
+  hint:
+    en: "`kubectl describe pvc` shows each claim's pod under `Used By`."
+    ja: "`kubectl describe pvc`の`Used By`に、そのPVCを使っているPodが表示されます。"
+  checks:
+  - text: {en: One pod is left, ja: Podが1つになっている}
+    expression: statefulsets.db.spec.replicas == 1 && size(pods) == 1
+  - text: {en: Only its claim is left, ja: そのPodのPVCだけが残っている}
+    expression: '!("data-db-1" in persistentvolumeclaims) && !has(persistentvolumeclaims["data-db-0"].metadata.deletionTimestamp)'
+  solution: |
+    kubectl scale statefulset db --replicas=1
+    kubectl delete pvc data-db-1
+  outcome:
+    en: The volume and its data are deleted too, because its reclaim policy is `Delete`. With `Retain`, they would stay.
+    ja: このPVは回収ポリシー（reclaim policy）が`Delete`なので、データごと削除されます。`Retain`なら、PVCを削除してもPVは残ります。

@@ -1,0 +1,113 @@
+apiVersion: course.kajitori.io/v1
+kind: Lesson
+name: batch
+title: {en: Jobs and CronJobs, ja: JobとCronJob}
+summary: {en: Work that is meant to end, ja: 終わりのある処理を実行する}
+requires: {containers: true}
+steps:
+- title: {en: Run a task once, ja: 処理を1回だけ実行する}
+  explanation:
+    en: A Deployment restarts a container whenever it ends. A [Job](https://kubernetes.io/docs/concepts/workloads/controllers/job/) is done once its command exits with the code 0. Use it for a backup, a migration or a calculation.
+    ja: Deploymentのコンテナは、終了するたびに再起動されます。一方、[Job](https://kubernetes.io/ja/docs/concepts/workloads/controllers/job/)は、コマンドが終了コード0で終われば完了です。バックアップやデータ移行、計算などに使います。
+  task:
+    en: Run `kubectl create job sum --image=busybox -- expr 1234 + 5678`, and read the result from its log.
+    ja: "`kubectl create job sum --image=busybox -- expr 1234 + 5678`を実行し、ログで計算結果を確認しましょう。"
+  hint:
+    en: "`kubectl logs job/sum` finds the Job's pod for you."
+    ja: "`kubectl logs job/sum`と指定すれば、Podの名前を調べる必要はありません。"
+  checks:
+  - text: {en: "The Job `sum` has succeeded", ja: "Job `sum`が成功している"}
+    expression: jobs.sum.status.succeeded == 1
+  - text: {en: The result, ja: 計算結果}
+    input: 1234 + 5678
+  solution: |
+    kubectl create job sum --image=busybox -- expr 1234 + 5678
+    kubectl wait --for=condition=Complete job/sum
+    kubectl logs job/sum
+  outcome:
+    en: The pod stays as `Completed`, so that you can read its log. It uses no CPU or memory.
+    ja: ログを読めるように、Podは`Completed`の状態で残ります。CPUやメモリは消費しません。
+- title: {en: Let it fail, ja: 失敗させてみる}
+  explanation:
+    en: Any other exit code is a failure. The Job tries again with a new pod, up to `backoffLimit` times, and waits longer each time.
+    ja: 終了コードが0以外なら失敗です。Jobは待ち時間を延ばしながら、`backoffLimit`の回数まで新しいPodで再試行します。
+  task:
+    en: Apply `import.yaml`, and wait about 15 seconds until the Job gives up. How many of its pods failed?
+    ja: "`import.yaml`を適用し、Jobが失敗で終わるまで15秒ほど待ちましょう。失敗したPodはいくつですか。"
+  hint:
+    en: Count the pods with the status `Error` in `kubectl get pods`.
+    ja: "`kubectl get pods`で、STATUSが`Error`のPodを数えます。"
+  files:
+    import.yaml: |
+      apiVersion: batch/v1
+      kind: Job
+      metadata:
+        name: import
+      spec:
+        completions: 1
+        parallelism: 1
+        backoffLimit: 1
+        template:
+          spec:
+            restartPolicy: Never
+            containers:
+            - name: import
+              image: busybox
+              command: [sh, -c, "echo importing; sleep 2; exit 1"]
+  checks:
+  - text: {en: "The Job `import` has failed", ja: "Job `import`が失敗している"}
+    expression: jobs["import"].status.conditions.exists(c, c.type == "Failed")
+  - text: {en: The number of failed pods, ja: 失敗したPodの数}
+    input: jobs["import"].status.failed
+  solution: |
+    kubectl apply -f import.yaml
+    kubectl wait --for=condition=Failed job/import --timeout=90s
+    kubectl describe job import | grep Statuses
+  outcome:
+    en: That is the first attempt and one retry. A task may run more than once, so make it safe to repeat.
+    ja: 最初の実行と、1回の再試行です。Jobの処理は複数回実行されることがあるので、繰り返しても問題が起きないように作りましょう。
+- title: {en: Work in parallel, ja: 並列に実行する}
+  explanation:
+    en: "`completions` is the number of pods that must succeed, and `parallelism` how many run at a time. The command of an existing Job cannot be changed."
+    ja: "`completions`は成功させるPodの数、`parallelism`は同時に動かすPodの数です。なお、作成済みのJobのコマンドは変更できません。"
+  task:
+    en: Change `import.yaml` so that the command succeeds, and four pods run, two at a time. Delete the Job, and apply the file again.
+    ja: コマンドが成功し、Podが2つずつ、合計4つ実行されるように`import.yaml`を書き換えましょう。Jobを削除してから、もう一度適用してください。
+  hint:
+    en: "Write `exit 0`, `completions: 4` and `parallelism: 2`."
+    ja: "`exit 0`、`completions: 4`、`parallelism: 2`に変更します。"
+  checks:
+  - text: {en: Two pods run at a time, ja: 同時に動くPodは2つ}
+    expression: jobs["import"].spec.parallelism == 2
+  - text: {en: Four pods have succeeded, ja: 4つのPodが成功している}
+    expression: jobs["import"].status.succeeded == 4
+  solution: |
+    sed -i 's/exit 1/exit 0/; s/completions: 1/completions: 4/; s/parallelism: 1/parallelism: 2/' import.yaml
+    kubectl delete job import
+    kubectl apply -f import.yaml
+  outcome:
+    en: "With `completionMode: Indexed`, each pod also gets a number, from which it can choose its share of the work."
+    ja: "`completionMode: Indexed`を指定すると各Podに番号が渡されるので、番号に応じて処理を分担できます。"
+- title: {en: Run it on a schedule, ja: 定期的に実行する}
+  explanation:
+    en: |
+      A **CronJob** creates Jobs on a schedule. Its five fields are minute, hour, day, month and day of the week, and `*` means every.
+
+      ![A CronJob creates a Job each minute, and each Job a pod](batch.svg)
+    ja: |
+      **CronJob**は、スケジュールに従ってJobを作成します。スケジュールは「分 時 日 月 曜日」の順に書き、`*`は「すべて」を表します。
+
+      ![CronJobが毎分Jobを作り、JobがPodを作る](batch.svg)
+  task:
+    en: Create the CronJob `clock`, which runs `date` in `busybox` every minute. Wait for its first Job.
+    ja: "`busybox`で`date`を毎分実行するCronJob `clock`を作成し、最初のJobが終わるのを待ちましょう。"
+  hint:
+    en: "`kubectl create cronjob` works like the first step's command, with `--schedule='* * * * *'` before the `--`."
+    ja: "`kubectl create cronjob`の使い方は、最初のステップと同様です。`--`の前に`--schedule='* * * * *'`を加えます。"
+  checks:
+  - text: {en: "A Job of `clock` has succeeded", ja: "`clock`のJobが成功している"}
+    expression: has(cronjobs.clock.status.lastSuccessfulTime)
+  solution: kubectl create cronjob clock --image=busybox --schedule='* * * * *' -- date
+  outcome:
+    en: By default, a CronJob keeps its last three successful Jobs. Set `timeZone` if the hour matters.
+    ja: "既定では、成功したJobは直近の3つだけが残ります。日本時間で指定するには、`timeZone: Asia/Tokyo`を設定します。"

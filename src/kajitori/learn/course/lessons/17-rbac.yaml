@@ -1,0 +1,107 @@
+apiVersion: course.kajitori.io/v1
+kind: Lesson
+name: rbac
+title: {en: Permissions with RBAC, ja: RBACによる権限管理}
+summary: {en: Who may do what, ja: 誰に、どの操作を許可するか}
+page: resources
+setup:
+- {apiVersion: v1, kind: ServiceAccount, metadata: {name: reports}}
+- apiVersion: rbac.authorization.k8s.io/v1
+  kind: RoleBinding
+  metadata: {name: reports}
+  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
+  subjects: [{kind: ServiceAccount, name: reports, namespace: lesson-rbac}]
+- apiVersion: rbac.authorization.k8s.io/v1
+  kind: RoleBinding
+  metadata: {name: migration}
+  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: admin}
+  subjects: [{kind: ServiceAccount, name: reports, namespace: lesson-rbac}]
+steps:
+- title: {en: An identity for a program, ja: プログラム用のアカウントを作る}
+  explanation:
+    en: The API server checks who sends each request, and whether they may. A program in a pod signs in as a **ServiceAccount**. As the administrator, you can ask on its behalf with `--as`.
+    ja: APIサーバーはリクエストのたびに、誰からのものか、許可された操作かを確認します。Podの中のプログラムは、**ServiceAccount**として認証されます。管理者は`--as`を付けると、そのアカウントの権限を調べられます。
+  task:
+    en: Create the ServiceAccount `monitor`. What does `kubectl auth can-i list pods --as=system:serviceaccount:lesson-rbac:monitor` print?
+    ja: ServiceAccount `monitor`を作成しましょう。`kubectl auth can-i list pods --as=system:serviceaccount:lesson-rbac:monitor`の結果はどうなりますか。
+  hint:
+    en: The command is `kubectl create serviceaccount NAME`.
+    ja: コマンドの形式は`kubectl create serviceaccount 名前`です。
+  checks:
+  - text: {en: "The ServiceAccount `monitor` exists", ja: "ServiceAccount `monitor`がある"}
+    expression: '"monitor" in serviceaccounts'
+  - text: {en: The output, ja: 表示された結果}
+    access: {serviceAccount: monitor, verb: list, resource: pods}
+    input: 'allowed ? "yes" : "no"'
+  solution: |
+    kubectl create serviceaccount monitor
+    kubectl auth can-i list pods --as=system:serviceaccount:lesson-rbac:monitor
+    kubectl get serviceaccounts
+  outcome:
+    en: Whatever is not allowed is denied.
+    ja: 明示的に許可していない操作は、すべて拒否されます。
+- title: {en: Define a role, ja: Roleを定義する}
+  explanation:
+    en: In [role-based access control](https://kubernetes.io/docs/reference/access-authn-authz/rbac/) (RBAC), a **Role** lists verbs and the resources to which they apply. `get` reads one object, and `list` all of them.
+    ja: "[RBAC](https://kubernetes.io/ja/docs/reference/access-authn-authz/rbac/)（ロールベースのアクセス制御）では、許可する操作（verb）と対象のリソースを**Role**にまとめます。`get`は1つのオブジェクトの取得、`list`は一覧の取得です。"
+  task:
+    en: Create the Role `pod-reader`, which allows `get` and `list` on pods.
+    ja: Podの`get`と`list`を許可するRole `pod-reader`を作成しましょう。
+  hint:
+    en: "`kubectl create role pod-reader` takes `--verb` and `--resource`. Separate verbs with a comma."
+    ja: "`kubectl create role pod-reader`に、`--verb`と`--resource`を指定します。複数の操作はカンマで区切ります。"
+  checks:
+  - text: {en: The Role allows both verbs on pods, ja: RoleがPodへの2つの操作を許可している}
+    expression: '["get", "list"].all(verb, roles["pod-reader"].rules.exists(r, "pods" in r.resources && verb in r.verbs))'
+  solution: kubectl create role pod-reader --verb=get,list --resource=pods
+  outcome:
+    en: Nobody has this Role yet, so `monitor` still may not list pods.
+    ja: このRoleはまだ誰にも与えていないので、`monitor`の権限は変わっていません。
+- title: {en: Grant it, ja: Roleを与える}
+  explanation:
+    en: |
+      A **RoleBinding** grants a role to users, groups or ServiceAccounts, within its own namespace.
+
+      ![A RoleBinding connects a ServiceAccount and a Role](rbac.svg)
+    ja: |
+      **RoleBinding**は、ユーザーやグループ、ServiceAccountにRoleを与えます。権限が及ぶのは、そのNamespaceの中だけです。
+
+      ![RoleBindingがServiceAccountとRoleを結び付ける](rbac.svg)
+  task:
+    en: Grant `pod-reader` to `monitor`. Then repeat the first step's question, also with `delete` instead of `list`.
+    ja: "`monitor`に`pod-reader`を与えましょう。最初のステップのコマンドで権限を確かめ、`list`を`delete`に変えた場合も試してください。"
+  hint:
+    en: "`kubectl create rolebinding NAME` takes `--role` and `--serviceaccount=lesson-rbac:monitor`."
+    ja: "`kubectl create rolebinding 名前`に、`--role`と`--serviceaccount=lesson-rbac:monitor`を指定します。"
+  checks:
+  - text: {en: "`monitor` may list pods", ja: "`monitor`はPodを一覧できる"}
+    access: {serviceAccount: monitor, verb: list, resource: pods}
+    expression: allowed
+  - text: {en: It may not delete them, ja: Podの削除はできない}
+    access: {serviceAccount: monitor, verb: delete, resource: pods}
+    expression: "!allowed"
+  solution: kubectl create rolebinding monitor --role=pod-reader --serviceaccount=lesson-rbac:monitor
+  outcome:
+    en: "A pod with `serviceAccountName: monitor` now has these permissions. For all namespaces, use a ClusterRole and a ClusterRoleBinding."
+    ja: "`serviceAccountName: monitor`を指定したPodは、この権限で動きます。すべてのNamespaceを対象にするには、ClusterRoleとClusterRoleBindingを使います。"
+- title: {en: Take a permission away, ja: 余分な権限を取り除く}
+  explanation:
+    en: Permissions only add up; RBAC has no rule that denies. To take one away, find the binding that grants it.
+    ja: RBACの権限は足し合わされるだけで、「拒否する」ルールはありません。権限を取り除くには、それを与えているRoleBindingを探します。
+  task:
+    en: The ServiceAccount `reports` only needs to look at workloads, but it can read Secrets too. Fix that.
+    ja: ServiceAccount `reports`はワークロードを閲覧できれば十分なのに、Secretまで読めてしまいます。原因を見つけて直しましょう。
+  hint:
+    en: Look at `kubectl get rolebindings -o wide`. The built-in role `view` excludes Secrets, and `admin` includes them.
+    ja: "`kubectl get rolebindings -o wide`を見てみましょう。組み込みのロールのうち、`view`ではSecretを読めませんが、`admin`では読めます。"
+  checks:
+  - text: {en: "`reports` may not read Secrets", ja: "`reports`はSecretを読めない"}
+    access: {serviceAccount: reports, verb: get, resource: secrets}
+    expression: "!allowed"
+  - text: {en: It may still list Deployments, ja: Deploymentは引き続き一覧できる}
+    access: {serviceAccount: reports, verb: list, resource: deployments}
+    expression: allowed
+  solution: kubectl delete rolebinding migration
+  outcome:
+    en: This is the **principle of least privilege**. The less a program may do, the less harm a bug or an intruder can cause.
+    ja: これが**最小権限の原則**です。権限を必要な分だけに絞っておけば、バグや侵入による被害も小さく抑えられます。

@@ -1,0 +1,48 @@
+"""The kubeconfig of a terminal. It stays in memory, and never leads to another cluster."""
+
+from kajitori.api.meta import Object
+from kajitori.api.values.go_text import quoted
+from kajitori.learn.shell.call import Context
+from kajitori.learn.shell.kubectl.errors import Error, unavailable
+
+OWN = "kajitori"
+"""The name of the first cluster, user and context. That user is the one of the terminal's connection."""
+SERVER = "https://kubernetes.default.svc"
+
+
+def load_config(context: Context) -> Object:
+    """`current-context`, and `clusters`, `contexts` and `users` as maps by name. Changes to it last."""
+    config = context.kubeconfig
+    if not config:
+        config["clusters"] = {OWN: {"server": SERVER}}
+        config["contexts"] = {OWN: {"cluster": OWN, "user": OWN}}
+        config["users"] = {OWN: {}}
+        config["current-context"] = OWN
+    current = config["contexts"].get(config["current-context"], {})
+    if context.namespace != (current.get("namespace") or "default"):  # the page changes it for a lesson
+        current["namespace"] = context.namespace
+    return config
+
+
+def resolve_context(context: Context, name: str) -> tuple[str, str]:
+    """The namespace and token of a context, by default the current one. Raises Error."""
+    config = load_config(context)
+    name = name or config["current-context"]
+    restore = f"kubectl config set-context {OWN} --cluster={OWN} --user={OWN}; kubectl config use-context {OWN}"
+    if (entry := config["contexts"].get(name)) is None:
+        raise Error(f"context {quoted(name)} does not exist" if name else "current-context is not set")
+    cluster, user = entry.get("cluster", ""), entry.get("user", "")
+    if config["clusters"].get(cluster, {"server": SERVER} if cluster == OWN else {}).get("server") != SERVER:
+        raise unavailable(
+            f"the cluster {quoted(cluster)} of the context {quoted(name)}",
+            f"return with `{restore}`",
+            ja=f"コンテキスト{name}のクラスター{quoted(cluster)}には接続できません。`{restore}`で元に戻せます",
+        )
+    credentials = config["users"].get(user, {})
+    if not credentials.get("token") and (user != OWN or credentials):
+        raise unavailable(
+            f"logging in as {quoted(user)} without a token",
+            f"return with `{restore}`",
+            ja=f"トークンのないユーザー{quoted(user)}ではログインできません。`{restore}`で元に戻せます",
+        )
+    return entry.get("namespace") or "default", credentials.get("token", "")

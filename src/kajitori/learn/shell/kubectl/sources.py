@@ -1,0 +1,91 @@
+"""Reads manifests from files, directories, standard input and URLs."""
+
+import posixpath
+import re
+import unicodedata
+from collections.abc import Iterator
+from typing import Any
+
+from kajitori.api.values.go_text import quoted
+from kajitori.api.yaml_documents import YamlError, load_yaml, yaml_error
+from kajitori.learn.shell.call import Call
+from kajitori.learn.shell.kubectl.command import Kubectl
+from kajitori.learn.shell.kubectl.errors import Error
+
+_SUFFIXES = (".json", ".yaml", ".yml")
+_SPACES = "\u00a0\u3000"
+_LOOKALIKE = re.compile(rf"[ -]*[\w./-]*(?:: *)?([{_SPACES}\u2018\u2019\u201c\u201d\u2212\uff01-\uff5e])", re.ASCII)
+"""In the indentation, in a key, or at the start of a value."""
+
+
+def is_url(name: str) -> bool:
+    return name.startswith(("http://", "https://"))
+
+
+async def read_file(call: Call, name: str, missing: str = "open {}: no such file or directory") -> str:
+    try:
+        return await call.read(name)
+    except FileNotFoundError:
+        raise Error(missing.format(name)) from None
+
+
+async def read_source(k: Kubectl, name: str) -> str:
+    """The page fetches a URL, after the learner agrees."""
+    if not is_url(name):
+        return await read_file(k.call, name, 'the path "{}" does not exist')
+    response = await k.call.context.ask("fetch", {"url": name})
+    if "error" in response:
+        raise Error(f"unable to read URL {quoted(name)}, {response['error']}")
+    return str(response["text"])
+
+
+def list_sources(k: Kubectl) -> Iterator[str]:
+    """The values of `-f`, with the manifests of each directory in its place."""
+    for name in k.flags.listed("filename"):
+        if is_url(name) or not (below := k.call.walk(name)):
+            yield name
+            continue
+        manifests = [
+            each for each in below if each.endswith(_SUFFIXES) and ("/" not in each or k.flags.is_on("recursive"))
+        ]
+        if not manifests:
+            raise Error(f"error reading [{name}]: recognized file extensions are [{' '.join(_SUFFIXES)}]")
+        yield from (posixpath.normpath(f"{name}/{each}") for each in manifests)
+
+
+def parse_documents(k: Kubectl, text: str, source: str) -> Iterator[Any]:
+    """A list counts as its items. Raises Error."""
+    k.hints += _find_lookalike(k, text, source)
+    parts = re.split(r"(?m)(^---[ \t]*(?:#.*)?(?:\r?\n|\Z)|(?<=^\})\n(?=\{))", text)
+    for place in range(0, len(parts), 2):
+        try:
+            document = load_yaml(parts[place])
+        except YamlError as error:
+            if place and (mark := getattr(error, "problem_mark", None)):  # kubectl counts from the document's start
+                line = "".join(parts[:place]).count("\n") + mark.line + 1
+                k.hints.append(
+                    k.call.context.text(f"note: this is at line {line} of {source}", f"注意: {source}の{line}行目です")
+                )
+            raise Error(f"error parsing {source}: error converting YAML to JSON: {yaml_error(error)}") from None
+        is_list = isinstance(document, dict) and str(document.get("kind")).endswith("List")
+        if is_list and isinstance(document.get("items"), list):
+            yield from document["items"]
+        elif document is not None:
+            yield document
+
+
+def _find_lookalike(k: Kubectl, text: str, source: str) -> list[str]:
+    """A note about the first character that an input method or a web page may have put in the place of ASCII."""
+    for number, line in enumerate(text.split("\n"), 1):
+        if found := _LOOKALIKE.match(line) or re.fullmatch(f'[ !"$-~]*([{_SPACES}])[ -~{_SPACES}]*', line):
+            code = f"U+{ord(found[1]):04X}"
+            name = {"\u3000": "全角スペース", "\u00a0": "ノーブレークスペース"}.get(found[1], f"全角の「{found[1]}」")
+            english = (
+                f"note: line {number} of {source} has {code} ({unicodedata.name(found[1]).lower()}): type it in ASCII"
+            )
+            return [
+                k.call.context.text(
+                    english, f"注意: {source}の{number}行目に{name}({code})があります。半角に直してください"
+                )
+            ]
+    return []

@@ -1,0 +1,107 @@
+"""Which inputs checks accept, what they report, and what a teacher can check and ship."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from kajitori.app.playground.teacher_files import read_teacher_files
+from kajitori.kit.errors import CommandError
+from kajitori.learn.course.catalogue import built_in
+from kajitori.learn.course.expressions import Expression
+from kajitori.learn.course.lesson import read_lesson
+from kajitori.learn.course.observations import observe
+from kajitori.learn.course.pictures import read_pictures
+from tests.support.course import learning
+from tests.support.lessons import lesson_text
+
+pytestmark = pytest.mark.anyio
+POD = {
+    "metadata": {"name": "web"},
+    "spec": {"containers": [{"name": "a", "image": "a:1"}, {"name": "b", "image": "b:9"}]},
+}
+WIDGETS = """{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
+metadata: {name: widgets.example.com},
+spec: {group: example.com, scope: Namespaced, names: {kind: Widget, plural: widgets},
+versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}"""
+SEEN = {
+    "pods.db.spec.nodeName == 'a'": {"pods.db": None},
+    "'db' in pods": {"pods": "[web]"},
+    "size(pods) == 1 && size(readyPods) == 2": {"size(readyPods)": "1"},
+    "readyPods.exists(p, p.metadata.name == 'db')": {"readyPods": "[web]"},
+    "pods.web.spec.containers.exists(c, c.name == 'b' && c.image == 'b:1')": {
+        "pods.web.spec.containers[b].image": '"b:9"'
+    },
+    "pods.all(name, has(pods[name].spec.volumes))": {"pods.web.spec.volumes": None},
+    "secrets.a.data.key == ''": {"secrets.a.data.key": "***"},
+}
+
+
+@pytest.mark.parametrize("source", SEEN)
+def test_an_unmet_expression_shows_the_value_that_matters(source):
+    variables = {"pods": {"web": POD}, "readyPods": [POD], "secrets": {"a": {"data": {"key": "eA=="}}}}
+    assert {each["what"]: each["value"] for each in observe(Expression(source), variables)} == SEEN[source]
+
+
+async def check(learner, lesson, step, *inputs):
+    return await learner.call("checkStep", lesson=lesson, step=step, memory={}, inputs=list(inputs), language="ja")
+
+
+async def test_a_number_may_have_a_counter_but_nothing_else():
+    async with learning() as learner:
+        inputs = dict.fromkeys(("3台", "\uff13つです。", "3 nodes"), True) | dict.fromkeys(
+            ("13台", "3Gi", "3か4", "台"), False
+        )
+        assert {each: (await check(learner, "cluster", 0, each))["done"] for each in inputs} == inputs
+
+
+async def test_a_misspelt_image_is_not_accepted():
+    async with learning() as learner:
+        await learner.start("pods")
+        await learner.do((await check(learner, "pods", 0))["solution"].replace("logger:1", "logerr:9"), wait_s=5)
+        result = await check(learner, "pods", 0)
+        assert not result["done"] and result["saw"][0][0]["value"] == '"logerr:9"'
+
+
+async def test_any_node_port_that_works_is_accepted_and_another_is_explained():
+    async with learning() as learner:
+        await learner.start("services")
+        expose = "kubectl expose deployment web --name=public --type=NodePort"
+        await learner.do(f"{expose} --port=80", wait_s=10)
+        assert "80ではなく8080" in (await check(learner, "services", 3))["saw"][0][0]["value"]
+        await learner.do(f"kubectl delete service public; {expose}")
+        assert (await check(learner, "services", 3))["met"][0]
+
+
+async def test_a_check_reads_any_kind_also_one_that_the_learner_defines():
+    source = "'view' in clusterroles && size(roles) == 0 && 'w' in objects['widgets.example.com']"
+    async with learning([read_lesson(Path("a.yaml"), lesson_text(check={"expression": source}))]) as learner:
+        await learner.start("a")
+        for manifest in (WIDGETS, "{apiVersion: example.com/v1, kind: Widget, metadata: {name: w}}"):
+            result = await check(learner, "a", 0)
+            assert not result["done"] and not result["errors"]
+            await learner.do(f"echo '{manifest}' | kubectl create -f -")
+        assert (await check(learner, "a", 0))["done"]
+
+
+def test_pictures_come_only_from_the_lessons_directory(tmp_path):
+    (tmp_path / "lessons").mkdir()
+    for name in ("private.png", "lessons/図.png"):
+        (tmp_path / name).write_bytes(b"picture")
+    (tmp_path / "lessons/link.png").symlink_to(tmp_path / "private.png")
+    text = lesson_text(summary="![](./図.png) ![](../private.png) ![](link.png) ![](missing.png)")
+    assert read_pictures(read_lesson(tmp_path / "lessons/a.yaml", text)) == {"図.png": b"picture"}
+    for lesson in built_in():
+        assert read_pictures(lesson).keys() == set(re.findall(r"[\w-]+\.svg", lesson.file.read_text("utf-8")))
+
+
+def test_a_site_gets_a_teachers_text_files_and_nothing_hidden(tmp_path):
+    for name, content in {"book/a.yaml": b"a\r\n", ".git/config": b"private", "logo.png": b"\xff"}.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_bytes(content)
+    (tmp_path / "link").symlink_to(tmp_path / ".git/config")
+    files = read_teacher_files(tmp_path)
+    assert files.pop("files.txt").endswith(b".\nbook/a.yaml\n") and files == {"files/book/a.yaml": b"a\n"}
+    (tmp_path / "large").write_text("a" * 1_000_000)
+    with pytest.raises(CommandError, match="remove some"):
+        read_teacher_files(tmp_path)

@@ -1,0 +1,38 @@
+/** The editor that `vi FILE` and `kubectl edit` open. */
+import { useState } from "preact/hooks";
+import { t } from "../lib/text";
+import { Code } from "../ui/code";
+import { Dialog } from "../ui/controls";
+import { askUser } from "./questions";
+
+type Edited = { name: string; text: string };
+
+/** The new text; null if it was not saved. */
+export function editFile(file: Edited, ended: AbortSignal): Promise<string | null> {
+  return askUser<string>(ended, (reply) => <EditDialog {...file} reply={reply} />);
+}
+
+function EditDialog({ name, text: original, reply }: Edited & { reply(text: string | null): void }) {
+  const [text, setText] = useState(original);
+  const press = (event: KeyboardEvent) => {
+    const saves = event.key === "s" && (event.ctrlKey || event.metaKey);
+    // Users of vi press Escape before they save.
+    if (saves || (event.key === "Escape" && text !== original)) event.preventDefault();
+    if (saves) reply(text);
+  };
+  return (
+    <Dialog wide title={name} onClose={() => reply(null)}>
+      <div class="stack editing" onKeyDownCapture={press}>
+        <Code label={name} text={text} onChange={setText} focused />
+        <div class="buttons">
+          <button type="button" class="primary" title="Ctrl-S" onClick={() => reply(text)}>
+            {t("Save and close", "保存して閉じる")}
+          </button>
+          <button type="button" onClick={() => reply(null)}>
+            {t("Discard", "保存せずに閉じる")}
+          </button>
+        </div>
+      </div>
+    </Dialog>
+  );
+}
