@@ -3,12 +3,16 @@
 import asyncio
 
 import orjson
+import pytest
 
+from kajitori.api import Resource
 from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import ObjectKey
+from kajitori.api.shapes import definition, version
 from kajitori.client.cache import Cache
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.kinds import Kinds
+from kajitori.testing import simulated_cluster
 from kajitori.testing.cluster import ControlPlane
 
 
@@ -116,3 +120,27 @@ def test_failed_discovery_is_retried_with_backoff(loops) -> None:
     loops.api.raw = raw
     loops.run([DiscoveryController], scenario)
     assert 10 < reads <= 80
+
+
+@pytest.mark.anyio
+async def test_garbage_collection_follows_a_crd_to_its_next_version():
+    old, new = (Resource(group="example.com", version=each, kind="Part", plural="parts") for each in ("v1", "v2"))
+    first, second = (version(old, each, {"type": "object", "properties": {}}, []) for each in ("v1", "v2"))
+    async with simulated_cluster(1) as cluster:
+        await cluster.apply(definition(old, [first], {}))
+        for name in ("collected", "kept"):
+            owner = await cluster.client.create(CONFIG_MAP, {"metadata": {"name": name}}, "default")
+            reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": owner["metadata"]["uid"]}
+            await cluster.apply(
+                {
+                    "apiVersion": old.api_version,
+                    "kind": "Part",
+                    "metadata": {"name": name, "ownerReferences": [reference]},
+                }
+            )
+        await cluster.advance(5)
+        await cluster.apply(definition(old, [first | {"served": False}, second], {}))
+        await cluster.advance(5)
+        await cluster.client.delete(CONFIG_MAP, "collected", "default")
+        await cluster.advance(5)
+        assert [each["metadata"]["name"] for each in (await cluster.client.list(new)).items] == ["kept"]

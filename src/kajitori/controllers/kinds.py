@@ -136,6 +136,8 @@ class Kinds:
         if found:
             self._by_group[group] = found
         for identity, resource in wanted.items():
+            if identity in self._watched and self._is_version_gone(self._watched[identity][0]):
+                self._unfollow(identity)
             if identity not in self._watched:
                 self._follow(identity, resource)
 
@@ -170,12 +172,19 @@ class Kinds:
         self._watched[identity] = (resource, informer, informer.subscribe(handle, existing=False))
         self._unreplayed[informer] = handle
 
+    def _is_version_gone(self, resource: Resource) -> bool:
+        return (resource.api_version, resource.kind) not in self._by_kind and not self._is_failed(resource.group)
+
     def _forget(self, identity: tuple[str, str]) -> None:
-        resource, informer, unsubscribe = self._watched.pop(identity)
-        unsubscribe()
-        self._unreplayed.pop(informer, None)
+        resource, informer, _ = self._watched[identity]
+        self._unfollow(identity)
         for obj in informer.list():
             for handler in self._handlers:
                 handler(resource, WatchEventType.DELETED, obj, obj)
+
+    def _unfollow(self, identity: tuple[str, str]) -> None:
+        resource, informer, unsubscribe = self._watched.pop(identity)
+        unsubscribe()
+        self._unreplayed.pop(informer, None)
         if self._builtin.by_path(resource.group, resource.version, resource.plural) is None:
             self._cache.drop([informer])
