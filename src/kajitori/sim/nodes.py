@@ -12,7 +12,7 @@ from itertools import islice
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD
-from kajitori.api.meta import Object, ObjectKey, annotations_of, condition_is, key_of, labels_of, name_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, condition_is, key_of, labels_of, name_of, uid_of
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.times import micro_timestamp
@@ -144,8 +144,8 @@ class SimulatedNodes:
             was_declared = SIMULATED in labels_of(node) and name_of(node).startswith(NAME_PREFIX)
             if was_declared and name_of(node) not in self._declared and ADOPT not in annotations_of(node):
                 try:
-                    await self._client.delete(NODE, name_of(node))
-                except (NotFound, Disconnected) as error:
+                    await self._client.delete(NODE, name_of(node), uid=uid_of(node))
+                except (Conflict, NotFound, Disconnected) as error:
                     logger.info("cannot remove node %s: %s", name_of(node), error)
 
     async def _register_each(self, numbers: Iterator[int]) -> None:
@@ -172,7 +172,7 @@ class SimulatedNodes:
         except AlreadyExists:
             node = await self._client.get(NODE, shape.name)
             if annotations_of(node).get(SHAPE) != annotations_of(wanted).get(SHAPE):
-                await self._client.delete(NODE, shape.name)
+                await self._client.delete(NODE, shape.name, uid=uid_of(node))
                 node = await self._client.create(NODE, wanted)
             elif MANAGED_ANNOTATION not in annotations_of(node):
                 await self._client.patch(NODE, shape.name, {"metadata": {"annotations": {MANAGED_ANNOTATION: "true"}}})
