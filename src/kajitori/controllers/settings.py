@@ -51,9 +51,11 @@ class Settings:
     """Whether a released hand-made hostPath volume with the policy Delete loses its directory (below /tmp) here."""
     control_plane_nodes: tuple[str, ...] = ()
     """The nodes on the control plane's own machine."""
-    node_names: tuple[str, ...] = ()
+    node_names: tuple[str, ...] = field(default=(), kw_only=True)
     """The names that the user chose for the first machine's nodes."""
-    node_options: Callable[[str], tuple[Mapping[str, str], Sequence[Mapping[str, str]]] | None] = lambda name: None
+    node_options: Callable[[str], tuple[Mapping[str, str], Sequence[Mapping[str, str]]] | None] = field(
+        default=lambda name: None, kw_only=True
+    )
     """The labels and taints that the user chose for a node; None for the nodes of other machines."""
     machine_ports: Mapping[tuple[str, int], str] = field(default_factory=dict)
     """The ports, by protocol and number, that components of the cluster use on the control plane's own machine."""
