@@ -106,7 +106,9 @@ def test_a_worker_follows_a_restored_server_to_an_earlier_version():
 @pytest.mark.parametrize("command", ["up", "test", "envtest"])
 def test_an_empty_version_is_not_the_default(command, tmp_path, capsys, monkeypatch):
     monkeypatch.setenv("KAJITORI_DATA_DIR", str(tmp_path))
-    assert kajitori(command, "--kubernetes-version=", *(["--", "true"] if command == "test" else [])) != 0
+    assert (
+        kajitori(command, "--kubernetes-version=", *{"test": ["--", "true"], "up": ["--nodes=0"]}.get(command, [])) != 0
+    )
     assert "--kubernetes-version '': not supported" in capsys.readouterr().err
 
 

@@ -14,6 +14,8 @@ from tools.benchmarks.shortcuts import WORKLOADS
 from tools.harness.cluster import ROOT, Cluster, eventually
 from tools.harness.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 def test_seeded_work_has_the_same_results() -> None:
     def results(setting: str) -> list[str]:

@@ -4,6 +4,8 @@ import pytest
 
 from kajitori.testing.pool import ClusterPool
 
+pytestmark = pytest.mark.slow
+
 pytest_plugins = ["pytester"]
 
 MANY = """

@@ -16,6 +16,8 @@ from kajitori.testing.faults import Asked
 from tools.chaos.invariants import REQUESTS_PER_MINUTE_MAX, Invariants
 from tools.chaos.users import PLAY
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 
 

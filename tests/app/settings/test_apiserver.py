@@ -1,9 +1,8 @@
 """The API server's options, from the command line through the record to their effect."""
 
-import sys
 from pathlib import Path
 from ssl import TLSVersion
-from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -17,7 +16,6 @@ from kajitori.apiserver.authn.trust import TrustSettings
 from kajitori.apiserver.http.tls import KeyPair
 from kajitori.app.flags.apiserver import OPTIONS
 from kajitori.app.settings.apiserver import read_settings
-from kajitori.cli.main import run
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_record
 from kajitori.cluster.host.processes import STOP_LIMIT_S, stop_limit_s
@@ -26,25 +24,13 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
 from kajitori.testing.objects import FakeObjects
+from tests.support.command_line import kajitori
 
 
-class Recorded:
-    def __init__(self) -> None:
-        self.given: Any = None
-
-    def __getattr__(self, name: str) -> Any:
-        def call(*arguments: Any) -> int:
-            self.given = arguments[-1]
-            return 0
-
-        return call
-
-
-def typed(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> tuple[str, ...]:
-    application = Recorded()
-    monkeypatch.setattr(sys, "argv", ["kajitori", *arguments])
-    assert run(application) == 0
-    options = application.given
+def typed(*arguments: str) -> tuple[str, ...]:
+    fake = mock.Mock()
+    assert kajitori(*arguments, fake=fake) == 0
+    options = fake.mock_calls[0].args[-1]
     return options.given.get("apiserver", ()) if arguments[0] == "up" else options.apiserver
 
 
@@ -55,19 +41,19 @@ def test_both_commands_have_every_option_of_the_table(
     monkeypatch.chdir(tmp_path)
     values = {"flag": "false", "number": "7", "file": "f", "repeated-file": "f"}
     options = [f"--{option.name}={values.get(option.kind, 'a=b')}" for option in OPTIONS]
-    found = typed(monkeypatch, command, "--data-dir", str(tmp_path), *options)
+    found = typed(command, "--data-dir", str(tmp_path), *options)
     assert [text.partition("=")[0] for text in found] == [f"--{option.name}" for option in OPTIONS]
     assert f"--token-auth-file={tmp_path}/f" in found
-    assert typed(monkeypatch, command, "--data-dir", str(tmp_path)) == ()
+    assert typed(command, "--data-dir", str(tmp_path)) == ()
 
 
 def test_flag_value_syntax(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert typed(monkeypatch, "up", "--allow-privileged") == ("--allow-privileged=true",)
-    assert typed(monkeypatch, "up", "--audit-log-path", "-") == ("--audit-log-path=-",)
+    assert typed("up", "--allow-privileged") == ("--allow-privileged=true",)
+    assert typed("up", "--audit-log-path", "-") == ("--audit-log-path=-",)
     many = ("--disable-admission-plugins", "A,B", "--disable-admission-plugins=C")
-    assert typed(monkeypatch, "up", *many) == ("--disable-admission-plugins=A,B,C",)
+    assert typed("up", *many) == ("--disable-admission-plugins=A,B,C",)
     issuers = ("--service-account-issuer=https://a", "--service-account-issuer=https://b")
-    assert typed(monkeypatch, "up", *issuers) == issuers
+    assert typed("up", *issuers) == issuers
 
 
 def test_given_flags_replace_saved_ones_and_an_empty_value_resets() -> None:

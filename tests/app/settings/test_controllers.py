@@ -1,8 +1,8 @@
 """The controllers' options, from the command line through the record to their effect."""
 
-import sys
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -14,26 +14,18 @@ from kajitori.app.components.signing import signing_cas
 from kajitori.app.flags.controllers import CONTROLLERS, CONTROLLERS_OF_CLUSTER
 from kajitori.app.settings.controllers import read_settings
 from kajitori.app.settings.controllers_choice import SIGNERS, server_loops
-from kajitori.cli.main import run
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_record
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.settings import Settings
 from kajitori.kit.errors import CommandError
+from tests.support.command_line import kajitori
 
 
-class Recorded:
-    given: Any = None
-
-    def __getattr__(self, name: str) -> Any:
-        return lambda *arguments: setattr(self, "given", arguments[-1])
-
-
-def typed(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> tuple[str, ...]:
-    application = Recorded()
-    monkeypatch.setattr(sys, "argv", ["kajitori", *arguments])
-    assert run(application) == 0
-    options = application.given
+def typed(*arguments: str) -> tuple[str, ...]:
+    fake = mock.Mock()
+    assert kajitori(*arguments, fake=fake) == 0
+    options = fake.mock_calls[0].args[-1]
     return options.given.get("controllers", ()) if arguments[0] == "up" else options.controllers
 
 
@@ -45,9 +37,9 @@ def test_commands_take_the_options_of_their_tables(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, command: str, table: Any
 ) -> None:
     options = [f"--{option.name}={VALUES.get(option.kind, 'a=b')}" for option in table.options]
-    found = typed(monkeypatch, command, "--data-dir", str(tmp_path), *options)
+    found = typed(command, "--data-dir", str(tmp_path), *options)
     assert [text.partition("=")[0] for text in found] == [f"--{option.name}" for option in table.options]
-    assert typed(monkeypatch, command, "--data-dir", str(tmp_path)) == ()
+    assert typed(command, "--data-dir", str(tmp_path)) == ()
 
 
 def test_a_cluster_remembers_its_options(tmp_path: Path) -> None:

@@ -1,9 +1,8 @@
 """The scheduler's configuration file, from the command line to the scheduler."""
 
-import sys
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -18,7 +17,6 @@ from kajitori.app.settings.scheduler import (
     whole_configuration,
     write_configuration,
 )
-from kajitori.cli.main import run
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.credentials.access import access_of
@@ -26,6 +24,7 @@ from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host.processes import components_of
 from kajitori.kit.errors import CommandError
 from kajitori.scheduler.scheduler import NAME
+from tests.support.command_line import kajitori
 
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 GREEN = """profiles:
@@ -85,24 +84,14 @@ def test_kubeconfig_flag_overrides_the_file(tmp_path: Path) -> None:
 def test_the_commands_take_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = written(tmp_path, HEAD)
 
-    class Recorded:
-        options: Any = None
-
-        def up(self, options: Any) -> None:
-            self.options = options
-
-        def run_component(self, part: str, options: Any) -> None:
-            self.options = options
-
     for command, option in (
         ("up", "--scheduler-config"),
         ("controllers", "--scheduler-config"),
         ("scheduler", "--config"),
     ):
-        application = Recorded()
-        monkeypatch.setattr(sys, "argv", ["kajitori", command, "--data-dir", str(tmp_path), option, str(path)])
-        assert run(application) == 0  # type: ignore[arg-type]
-        found = application.options
+        fake = mock.Mock()
+        assert kajitori(command, "--data-dir", tmp_path, option, path, fake=fake) == 0
+        found = fake.mock_calls[0].args[-1]
         assert Path(found.given["scheduler_config"] if command == "up" else found.scheduler_config) == path
 
 

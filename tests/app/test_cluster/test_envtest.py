@@ -79,9 +79,8 @@ def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(asse
                         server=f"https://127.0.0.1:{port}", insecure_skip_tls_verify=True, token="secret"
                     )
                     with closing(BlockingClient(access)) as client:
-                        headers = {"Authorization": "Bearer secret"}
-                        created, _ = client._exchange("POST", maps, b'{"metadata": {"name": "kept"}}', headers)
-                        assert "--goaway-chance is ignored" in created.headers["Warning"]
+                        created = client._transport.request("POST", maps, b'{"metadata": {"name": "kept"}}', {})
+                        assert "--goaway-chance is ignored" in created.headers["warning"]
                         assert [each["metadata"]["name"] for each in client.all("services")] == ["kubernetes"]
                         versions = {kind.api_version for kind in client.kinds()}
                         assert "resource.k8s.io/v1beta2" in versions and "batch/v1" not in versions

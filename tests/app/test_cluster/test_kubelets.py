@@ -14,7 +14,7 @@ def test_an_invalid_value_that_is_stored_does_not_block_other_updates(plural, an
         return {"metadata": {"name": "a", "labels": labels, "annotations": {annotation: value}}}
 
     [check] = SimulatedKubelets(None).hooks()["", plural]
-    check.settle(annotated("bad", zone="b"), annotated("bad"))
+    check.prepare(annotated("bad", zone="b"), annotated("bad"))
     for old in (None, annotated("worse")):
         with pytest.raises(Invalid, match=annotation):
-            check.settle(annotated("bad"), old)
+            check.prepare(annotated("bad"), old)

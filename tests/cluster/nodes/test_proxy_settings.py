@@ -1,33 +1,29 @@
 """The Service proxy's options, from the command line through the record to their effect."""
 
-import sys
 from pathlib import Path
-from typing import Any
+from unittest import mock
 
 import pytest
 
 from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of
-from kajitori.cli.main import run
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_record
 from kajitori.cluster.nodes.configurations import pod_network_config
 from kajitori.cluster.nodes.proxy_settings import read_settings
 from kajitori.kit.errors import CommandError
 from kajitori.network.kernel.sysctl import ConnectionTracking
+from tests.support.command_line import kajitori
 
 GIVEN = ("--nodeport-addresses=192.0.2.0/24,198.51.100.0/24", "--conntrack-tcp-timeout-close-wait=30m")
 
 
-def test_up_accepts_and_saves_proxy_flags(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    class Recorded:
-        def up(self, options: UpOptions) -> None:
-            write_record(Layout(tmp_path), record_of(options, read_record(Layout(tmp_path)) or ClusterRecord()))
+def test_up_accepts_and_saves_proxy_flags(tmp_path: Path) -> None:
+    def save(options: UpOptions, **_: object) -> None:
+        write_record(Layout(tmp_path), record_of(options, read_record(Layout(tmp_path)) or ClusterRecord()))
 
     def up(*arguments: str) -> ClusterRecord:
-        monkeypatch.setattr(sys, "argv", ["kajitori", "up", "--data-dir", str(tmp_path), *arguments])
-        application: Any = Recorded()
-        assert run(application) == 0
+        assert kajitori("up", "--data-dir", tmp_path, *arguments, fake=mock.Mock(up=save)) == 0
         found = read_record(Layout(tmp_path))
         assert found is not None
         return found
