@@ -9,6 +9,7 @@ import pytest
 from kajitori.api.patch import merge
 from kajitori.app.commands.preflight import check_settings
 from kajitori.app.settings import node_options
+from kajitori.cli.commands.lifecycle import up
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import taints_of
 from kajitori.cluster.datadir.record import ClusterRecord, encode_record
@@ -77,3 +78,10 @@ def test_changed_options_replace_only_their_own_labels_and_taints() -> None:
     assert options_patch(node | {"spec": {}}, {"zone": "a"}, own) is None
     node = merge.apply(node, options_patch(node, {"rack": "b"}, ()))
     assert (node["metadata"]["labels"], node["spec"]["taints"]) == ({"other": "1", "rack": "b"}, [other])
+
+
+def test_paths_in_a_configuration_file_start_from_its_directory(tmp_path: Path) -> None:
+    (file := tmp_path / "up.yaml").write_text("mount: ['site:/srv:ro@a']\nregistry-ca: {'a.test:5000': ca.crt}")
+    found = up.make_context("up", ["--config", str(file)]).params
+    assert found["mount"] == (f"{tmp_path}/site:/srv:ro@a",)
+    assert found["registry_ca"] == (f"a.test:5000={tmp_path}/ca.crt",)

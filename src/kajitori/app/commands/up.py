@@ -23,6 +23,7 @@ from kajitori.cluster.datadir.locations import cluster_name, clusters_dir
 from kajitori.cluster.datadir.locks import hold_start, is_running
 from kajitori.cluster.datadir.lost_state import begin_first_start, has_served, reject_lost_files
 from kajitori.cluster.datadir.network_options import checked_domain
+from kajitori.cluster.datadir.node_options import PATH_PATTERNS, with_absolute_path
 from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, Role, read_record, require_record, write_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
@@ -231,20 +232,11 @@ def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:
         given["cluster_domain"] = checked_domain(given["cluster_domain"])
     if "kubernetes_version" in given:
         given["kubernetes_version"] = checked_version(given["kubernetes_version"])
-    if "mount" in given:
-        given["mount"] = tuple(map(_absolute, given["mount"]))
-    if "registry_ca" in given:
-        pairs = (text.partition("=") for text in given["registry_ca"])
-        given["registry_ca"] = tuple(f"{host}{equals}{file and _absolute(file)}" for host, equals, file in pairs)
+    for name in PATH_PATTERNS.keys() & given.keys():
+        given[name] = tuple(with_absolute_path(name, text, Path()) for text in given[name])
     nodes = given.pop("nodes", None)
     after = replace(before, **given)
     return after if nodes is None else after.with_nodes(nodes)
-
-
-def _absolute(text: str) -> str:
-    """For a value that begins with a path."""
-    path, colon, rest = text.partition(":")
-    return f"{path and Path(path).expanduser().absolute()}{colon}{rest}"
 
 
 def _simulated(nodes: int | Path) -> dict[str, int | str]:

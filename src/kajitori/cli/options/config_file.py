@@ -9,6 +9,7 @@ import click
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys
 from kajitori.app.flags.number_or_file import NumberOrFile
 from kajitori.app.flags.table import FileName
+from kajitori.cluster.datadir.node_options import with_absolute_path
 from kajitori.kit.errors import CommandError
 
 
@@ -57,6 +58,7 @@ def _converted(option: click.Option, value: Any, directory: Path, context: click
         isinstance(option.type, NumberOrFile) and not texts[0].isdigit()
     ):
         texts = [text if text in ("", "-") else str(directory / Path(text).expanduser()) for text in texts]
+    texts = [with_absolute_path(str(option.name), text, directory) for text in texts]
     converted = [option.type.convert(text, option, context) for text in texts]
     return converted if option.multiple else converted[0]
 

@@ -17,7 +17,9 @@ def describe_volumes(layout: Layout) -> list[str]:
     """One line for each volume: its directory and, if the API server responds, its claim."""
     directories = volume_directories(layout)
     claims = _claims(layout) if directories and is_running(layout) else {}
-    return [f"{path} (claim {claims[path.name]})" if path.name in claims else str(path) for path in directories]
+    notes = {name: f" (claim {claim})" for name, claim in claims.items()}
+    notes |= {layout.node_files(node).name: f" (hostPath volumes of {node})" for node in layout.node_folders()}
+    return [f"{path}{notes.get(path.name, '')}" for path in directories]
 
 
 def _claims(layout: Layout) -> dict[str, str]:

@@ -11,6 +11,8 @@ from pathlib import Path
 
 from kajitori.kit.errors import CommandError
 
+PATH_PATTERNS = {"mount": "()([^:]+)(:.*)", "registry_ca": "([^=]*=)(.+)()"}
+"""The second group is a path on the host."""
 _SCOPED = re.compile(r"(.*)@([a-z0-9][-a-z0-9.]*)", re.DOTALL)
 _MOUNT = re.compile(r"(.+):(/[^:]*)(?::(ro|rw))?")
 _PORT = re.compile(r"(?:(?:\[(.+)\]|([0-9.]+)):)?([0-9]{1,5}):([0-9]{1,5})(?:/(tcp|udp))?", re.IGNORECASE)
@@ -79,3 +81,10 @@ def parse_taint(text: str) -> dict[str, str]:
 
 def taints_of(texts: Iterable[str], node: str) -> tuple[dict[str, str], ...]:
     return tuple({(each["key"], each["effect"]): each for each in map(parse_taint, of_node(texts, node))}.values())
+
+
+def with_absolute_path(field: str, text: str, directory: Path) -> str:
+    """The value of an option, in which the host's path of `--mount` or `--registry-ca` starts from `directory`."""
+    if field in PATH_PATTERNS and (match := re.fullmatch(PATH_PATTERNS[field], text)):
+        return f"{match[1]}{(directory / Path(match[2]).expanduser()).absolute()}{match[3]}"
+    return text

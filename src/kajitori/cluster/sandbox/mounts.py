@@ -37,8 +37,6 @@ def isolate(layout: Layout, cgroups: Mapping[Path, Path], *, is_root: bool) -> N
     for setting in (Path("/var/lib/kubelet", name) for name in _KUBELET_SETTINGS):
         if os.access(_original(setting), os.R_OK) and not setting.exists():
             _link(setting, _original(setting))
-    for name in ("pods", "containers"):
-        Path("/var/log", name).mkdir(exist_ok=True)
     _replace_sys(cgroups, is_root=is_root)
     mount("none", Path("/"), flags=MS_SHARED | MS_REC)
 

@@ -83,10 +83,12 @@ def remove_pod_logs(ours: Path, system_logs: Path | None) -> None:
 def settle_logs(config: KubeletConfig, pods: Collection[str]) -> None:
     """Call this when the agent starts: it removes the logs of pods that no longer exist (`pods` are uids), and moves
     the others to where collectors look."""
-    if not config.pod_logs_dir.is_dir():
-        return
-    if config.system_logs is not None:
+    has_logs = config.pod_logs_dir.is_dir()
+    # With its own files, a node mounts only those entries of /var/log that exist when a container starts.
+    if config.system_logs is not None and (has_logs or config.files):
         _make_folders(config.system_logs)
+    if not has_logs:
+        return
     for ours in list(config.pod_logs_dir.iterdir()):
         try:
             if ours.name.rpartition("_")[2] not in pods:
