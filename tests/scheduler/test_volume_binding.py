@@ -184,3 +184,20 @@ async def test_a_pod_whose_claim_was_deleted_keeps_the_better_reason():
             await cluster.clock.advance(12)
             message = condition_of(await cluster.get("p"), "PodScheduled")["message"]
             assert message == '0/1 nodes are available: persistentvolumeclaim "data" is being deleted. not found'
+
+
+@scenario
+async def test_volume_that_another_claim_got_meanwhile_is_left_to_it():
+    async with running(node("a"), STATIC, volume("pv", "a"), claim()) as cluster:
+        client = cluster.plane.client
+        send = client.patch
+        rival = {"namespace": "default", "name": "rival", "uid": "rival"}
+
+        async def send_too_late(resource, name, *arguments, **options):
+            if resource is core.PERSISTENT_VOLUME:
+                await send(resource, name, {"spec": {"claimRef": rival}})
+            return await send(resource, name, *arguments, **options)
+
+        client.patch = send_too_late
+        await cluster.add(with_claim("p"))
+        assert (await client.get(core.PERSISTENT_VOLUME, "pv"))["spec"]["claimRef"] == rival

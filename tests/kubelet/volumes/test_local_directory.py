@@ -3,9 +3,11 @@
 import asyncio
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
+from kajitori.api.errors import Forbidden
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.objects import local_path
 from kajitori.controllers.volumes.local_path_volume import make_volume
@@ -34,3 +36,23 @@ def test_a_vanished_directory_is_not_created_again(tmp_path: Path) -> None:
                 require_directory(cached)
 
     asyncio.run(main())
+
+
+@pytest.mark.anyio
+async def test_filled_directory_appears_only_when_complete_and_is_never_filled_again(tmp_path: Path) -> None:
+    async def fill(draft: Path) -> None:
+        (draft / (name := next(attempts))).touch()
+        if name == "partial":
+            raise OSError("no space")
+
+    attempts = iter(["partial", "complete", "again"])
+    metadata = {"name": "pv", "annotations": {local_path.NEW_ANNOTATION: "true"}}
+    volume = {"metadata": metadata, "spec": {"hostPath": {"path": str(tmp_path / "pv")}}}
+    client = AsyncMock(**{"get.return_value": volume, "patch.side_effect": [Forbidden("no"), volume]})
+    with pytest.raises(OSError, match="no space"):
+        await create_directory(client, volume, fill)
+    assert not (tmp_path / "pv").exists() and not client.patch.called
+    with pytest.raises(Forbidden):
+        await create_directory(client, volume, fill)
+    await create_directory(client, volume, fill)
+    assert sorted(tmp_path.rglob("*")) == [tmp_path / "pv", tmp_path / "pv/complete"]
