@@ -39,6 +39,8 @@ MOVED = {
     "cli.options.cluster": "cluster.datadir.options",
     "cli.options.clusters": "cluster.datadir.locations",
     "cli.options.option": "configuration.option",
+    "host.user_kubeconfig": "client.kubeconfig_editing",
+    "app.host.user_kubeconfig": "client.kubeconfig_editing",
     "cli.reports": "cluster.reports",
     # Some of these are started with `python -m`, by running supervisors and by scripts that `kajitori envtest` wrote.
     **_grouped("app", "cluster", "api_balancer certificates etcd host nodes supervisor"),
