@@ -189,7 +189,7 @@ def test_what_needs_a_key_says_so(terminal):
     terminal.run("kubectl create ingress secure --rule='secure.localhost/*=web:80,tls=tls'")
     assert "did not run: this needs the library cryptography" in terminal.run("kajitori why ingress/secure")
     review = "{apiVersion: authentication.k8s.io/v1, kind: TokenReview, metadata: {name: a}, spec: {token: a.b.c}}"
-    assert "which the playground does not have" in terminal.run(f"echo '{review}' | kubectl create -f -")
+    assert "invalid bearer token" in terminal.run(f"echo '{review}' | kubectl create -f - -o yaml")
     terminal.run("kubectl delete ingress secure")
 
 

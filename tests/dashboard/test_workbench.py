@@ -101,7 +101,7 @@ def test_the_editor_and_the_terminal_share_files_which_survive_a_reload(terminal
     assert terminal.run("ls; cat copy.yaml") == "copy.yaml\na: 1\nb: 2\n"
 
 
-@pytest.mark.parametrize("files", [{"a": 1}, {"a": "x" * 500_001}, {str(number): "" for number in range(65)}])
+@pytest.mark.parametrize("files", [{"a": 1}, {"a": "x" * 1_000_001}, {str(number): "" for number in range(1001)}])
 def test_files_are_bounded(api, files):
     assert api.post("/shell", {"text": "ls", "files": files})[0] == 400
 
