@@ -48,5 +48,6 @@ async def test_any_failed_read_makes_the_result_unknown(cluster):
         for number, name in enumerate(["log", *sorted(sound.listed)]):
             response = await ask(Flaky(cluster.client, name, errors[number % 3]), *words)
             assert (response.exit_code("never"), response.result.state) == (3, "unknown"), response.text()
+            assert " read: " in str(response.document() if words else response.document()["notes"])
     assert (await ask(Flaky(cluster.client, "nodes", Forbidden("no")))).exit_code("unknown") == 0
     assert (await ask(Flaky(cluster.client, "pods", Forbidden("no")))).exit_code("broken") == 1

@@ -60,6 +60,7 @@ def test_a_translation_has_the_parameters_and_no_fix_that_was_left_out():
     (child,) = add_translations({"children": [{"causes": [cause.document()]}]})["children"]
     assert "{n1}" in child["causes"][0]["ja"]["message"]
     assert child["causes"][0]["ja"]["fix"] == ""
+    assert "  | it is gone" in cause_lines(cause, "ja")
 
 
 def test_a_fix_of_several_steps_is_translated_whole_or_not_at_all():

@@ -75,7 +75,7 @@ class Scan:
 
     def document(self) -> Object:
         groups = {name: [each.document() for each in getattr(self, name)] for name in ("findings", "progressing")}
-        rest = {"ignored": len(self.ignored), "failures": self.failures, "notes": self.notes}
+        rest = {"ignored": len(self.ignored), "failures": self.failures, "notes": [*self.failures, *self.notes]}
         return {"namespace": self.namespace, "ok": self.ok, "state": self.state, **groups, **rest}
 
 

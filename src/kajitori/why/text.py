@@ -74,6 +74,8 @@ def cause_lines(cause: Cause, language: str = "en") -> Iterator[str]:
     texts = translate_finding(cause.document(), language)
     label = translate_sentence("Possible cause" if cause.state == "unknown" else "Cause", language)
     yield f"{label} ({cause.category}, {cause.reason}): {texts['message']}"
+    if texts["message"] != cause.message:  # a translation leaves out the quoted error
+        yield f"  | {cause.message}"
     for each in cause.evidence:
         yield f"  {each.source}:"
         yield from (f"  | {line}" for line in each.text.splitlines()[:_QUOTED_MAX])

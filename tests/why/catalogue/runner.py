@@ -28,8 +28,7 @@ async def run_case(case, world):
     await _perform(case.steps, world)
     cause = await world.eventually(lambda: _diagnosis(case, world))
     if case.repair is None:
-        command = cause.command or (cause.change and cause.change.undo)
-        assert command, f"there is no command: {cause}"
+        command = cause.command or cause.change.undo
         before = await observe_bystanders(world)
         await world.run(command)
         assert await observe_bystanders(world) == before, command
@@ -55,6 +54,8 @@ async def _diagnosis(case, world):
     causes = [each for each in found.root_causes() if each.state != "progressing" and (each.fix or not each.is_symptom)]
     assert not found.ok and {f"{each.check}/{each.case}" for each in causes} == {case.cause}, render(found)
     assert re.search(case.says, "\n".join(cause_lines(causes[0]))), render(found)
+    if case.repair is None:  # a cause is only possible until the container has failed
+        assert causes[0].command or (causes[0].change and causes[0].change.undo), render(found)
     if case.in_scan:
         everything = await scan(world.view(), world.scope)
         assert case.cause in {f"{e.cause.check}/{e.cause.case}" for e in everything.findings}, render_scan(everything)
