@@ -6,7 +6,9 @@ from kajitori.api.kinds.apps import DEPLOYMENT, REPLICA_SET
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.meta import condition_of
+from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
+from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.disruption import DisruptionController
 from kajitori.controllers.stale_disruptions import StaleDisruptionController
 from kajitori.controllers.volumes.ephemeral import EphemeralVolumeController
@@ -80,6 +82,24 @@ def test_allowed_disruptions(loops: Any, spec: dict[str, Any], ready: int, expec
         assert {key: status[key] for key in expected} == expected
 
     loops.run([DisruptionController], scenario)
+
+
+@pytest.mark.parametrize(("uid", "allowed"), [("web", 1), ("recreated", 0)])
+def test_budget_ignores_a_custom_owner_of_the_same_name(loops: Any, uid: str, allowed: int) -> None:
+    async def scenario() -> None:
+        loops.api.put(
+            widget, {"metadata": {"name": "web", "namespace": "default", "uid": uid}, "spec": {"replicas": 1}}
+        )
+        pod = make_pod("p", "web")
+        pod["metadata"]["ownerReferences"][0] |= {"apiVersion": widget.api_version, "kind": widget.kind}
+        loops.api.put(POD, pod)
+        loops.api.put(POD_DISRUPTION_BUDGET, make_budget(maxUnavailable=1))
+        await loops.settle()
+        assert loops.api.one(POD_DISRUPTION_BUDGET, "b")["status"]["disruptionsAllowed"] == allowed
+
+    widget = Resource(group="example.com", version="v1", kind="Widget", plural="widgets")
+    loops.api.kinds = [widget]
+    loops.run([DiscoveryController, DisruptionController], scenario)
 
 
 def test_a_granted_eviction_lapses_when_nothing_is_deleted(loops: Any) -> None:

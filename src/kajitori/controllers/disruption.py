@@ -225,6 +225,8 @@ class DisruptionController(Controller):
             if error.details and error.details.get("name") == owner["name"]:
                 return None
             raise UnknownScale(f"{resource.qualified_name} does not implement the scale subresource") from error
+        if uid_of(scale) != owner["uid"]:
+            return None
         return owner["uid"], int(scale["spec"].get("replicas") or 0)
 
 

@@ -386,6 +386,7 @@ def release(loops: Any, policy: str, path: str = "/tmp/data") -> None:
     ref = {"namespace": "default", "name": "gone", "uid": "gone"}
     volume = make_volume("v", phase="Bound", claimRef=ref, hostPath={"path": path})
     volume["spec"]["persistentVolumeReclaimPolicy"] = policy
+    volume["metadata"]["annotations"] = {"pv.kubernetes.io/bound-by-controller": "yes"}
     loops.api.put(PERSISTENT_VOLUME, volume)
 
 
@@ -549,3 +550,16 @@ def test_each_field_of_claims_and_classes_is_implemented_reported_or_rejected() 
     of_classes = [*table.CLASS_IMPLEMENTED, *table.CLASS_REJECTED]
     of_classes += ["apiVersion", "kind", "metadata"]
     assert sorted(of_classes) == sorted(schemas["io.k8s.api.storage.v1.StorageClass"]["properties"])
+
+
+def test_reserved_volume_keeps_its_data_when_the_claim_binds_another(loops: Any) -> None:
+    async def scenario() -> None:
+        claim = loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(volumeName="other"))
+        reference = MINE | {"uid": claim["metadata"]["uid"]}
+        loops.api.put(PERSISTENT_VOLUME, make_volume("v", claimRef=reference, persistentVolumeReclaimPolicy="Recycle"))
+        await loops.settle()
+        volume = loops.api.one(PERSISTENT_VOLUME, "v")
+        assert (volume["spec"]["claimRef"], volume["status"]["phase"]) == (MINE, "Available")
+        assert not loops.api.all(POD)
+
+    loops.run([VolumeController], scenario)

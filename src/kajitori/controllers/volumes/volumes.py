@@ -80,13 +80,12 @@ class VolumeController(Controller):
         return claim if uid_of(claim) == ref["uid"] else None
 
     async def _give_back(self, volume: Object) -> float | None:
-        """The claim chose another volume: undo a binding that this controller made, but keep a user's reservation."""
-        if annotations_of(volume).get(ANNOTATION_BOUND_BY_CONTROLLER) and not annotations_of(volume).get(
-            PROVISIONED_BY_ANNOTATION
-        ):
-            await self._unbind(volume)
-            return None
-        return await self._release(volume)
+        """The claim chose another volume. Only one that was provisioned for it may be deleted."""
+        is_provisioned = PROVISIONED_BY_ANNOTATION in annotations_of(volume)
+        if is_provisioned and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete":
+            return await self._release(volume)
+        await self._unbind(volume)
+        return None
 
     async def _release(self, volume: Object) -> float | None:
         """The claim is gone: handle the volume according to its reclaim policy."""
@@ -156,9 +155,11 @@ class VolumeController(Controller):
             await self._set_phase(volume, "Failed", message)
 
     async def _unbind(self, volume: Object) -> None:
+        """Undo a binding that a controller made, but keep a user's reservation."""
+        reference = None if ANNOTATION_BOUND_BY_CONTROLLER in annotations_of(volume) else {"uid": None}
         version = volume["metadata"]["resourceVersion"]
         metadata = {"resourceVersion": version, "annotations": {ANNOTATION_BOUND_BY_CONTROLLER: None}}
-        patch = {"metadata": metadata, "spec": {"claimRef": None}}
+        patch = {"metadata": metadata, "spec": {"claimRef": reference}}
         await self._set_phase(await self.writes.patch(PERSISTENT_VOLUME, volume, patch), "Available")
 
     async def _set_phase(self, volume: Object, phase: str, message: str = "") -> Object:
