@@ -88,6 +88,8 @@ def run_e2e(report: Report, *arguments: str) -> None:
 
 def run_exhaustive(report: Report) -> None:
     catalogue = python("pytest", "tests/why/test_catalogue.py")
+    explorations = parallel_tests("slow", "tests/testing/explore")
+    report.run([Phase("fault exploration", [explorations], os.environ | {"KAJITORI_EXPLORATIONS": "20"})])
     report.run(
         [Phase("kubectl comparisons", [python("tools.compare", "kubectl")])],
         [Phase("cases of why", [catalogue], os.environ | {"KAJITORI_CATALOGUE": "all"})],

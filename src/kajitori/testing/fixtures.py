@@ -11,6 +11,7 @@ runs a test on several versions. When a test fails, its report shows the events,
 has changed since the test began.
 """
 
+import os
 import warnings
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
@@ -20,7 +21,9 @@ from typing import Any
 
 import pytest
 
+from kajitori.app.test_cluster.environment import EXPLORED_KUBECONFIG
 from kajitori.client.blocking import ApiFailure
+from kajitori.testing.exploration import MARKER_OPTIONS, ExploredTest
 from kajitori.testing.isolation import DEFAULTS
 from kajitori.testing.observed import UnusedFaultWarning
 from kajitori.testing.pool import Cluster, ClusterPool
@@ -44,7 +47,8 @@ class _IsolatingPool(ClusterPool):
     @contextmanager
     def cluster(self, *options: Any, **named: Any) -> Iterator[Cluster]:
         named["kubernetes_version"] = named.get("kubernetes_version") or self._version
-        with super().cluster(*options, **named) as found:
+        explored = os.environ.get(EXPLORED_KUBECONFIG)
+        with closing(Cluster(Path(explored))) if explored else super().cluster(*options, **named) as found:
             # A further cluster of a test does not replace the one of its fixture `cluster`.
             first = not any(other in _OWN for other in self.running)
             self.running.append(found)
@@ -73,11 +77,22 @@ _POOLS: list[_IsolatingPool] = []
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--cluster-seed", type=int, help="the seed of the `chaos` fixture, from a failed test's report")
     parser.addoption("--cluster-version", metavar="VERSION", help="the default Kubernetes version of the clusters")
+    parser.addoption("--cluster-fault-point", metavar="POINT", help="the only fault point of an explored test to try")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     options = "nodes, apiserver, containers, images, kubernetes_version, feature_gates"
     config.addinivalue_line("markers", f"cluster({options}): the cluster of a test")
+    config.addinivalue_line("markers", f"explore({', '.join(MARKER_OPTIONS)}): repeat a test once per fault point")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    if EXPLORED_KUBECONFIG in os.environ:
+        return
+    for at, item in enumerate(items):
+        if item.get_closest_marker("explore") and item.parent is not None:
+            items[at] = ExploredTest.from_parent(item.parent, name=item.name, nodeid=item.nodeid, original=item)
 
 
 @pytest.fixture(scope="session")

@@ -15,6 +15,7 @@ import tempfile
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Self
 
@@ -40,15 +41,18 @@ class ClusterPool:
 
     def __init__(self) -> None:
         self._folder = Path(tempfile.mkdtemp(prefix="kajitori-"))
+        self._turn = threading.Lock()
+        self._count = 0
+
+    @cached_property
+    def _process(self) -> subprocess.Popen[bytes]:
         with (self._folder / "fork-server.err").open("wb") as errors:
-            self._process = subprocess.Popen(
+            return subprocess.Popen(
                 module_command("kajitori.app.test_cluster", str(self._folder)),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=errors,
             )
-        self._turn = threading.Lock()
-        self._count = 0
 
     def __enter__(self) -> Self:
         return self
@@ -58,6 +62,11 @@ class ClusterPool:
 
     def close(self) -> None:
         """Stop all clusters."""
+        if self._count:
+            self._stop_process()
+        shutil.rmtree(self._folder, ignore_errors=True)
+
+    def _stop_process(self) -> None:
         process = self._process
         assert process.stdin is not None and process.stdout is not None
         with suppress(BrokenPipeError, ValueError), process.stdin:
@@ -68,7 +77,6 @@ class ClusterPool:
             process.kill()
             process.wait()
         process.stdout.close()
-        shutil.rmtree(self._folder, ignore_errors=True)
 
     @contextmanager
     def cluster(
@@ -114,9 +122,9 @@ class ClusterPool:
             shutil.rmtree(kubeconfig.parent / CACHE, ignore_errors=True)
 
     def _ask(self, **request: Any) -> dict[str, Any]:
-        process = self._process
-        assert process.stdin is not None
         with self._turn:
+            process = self._process
+            assert process.stdin is not None
             self._count += 1
             process.stdin.write(json.dumps({"id": self._count, **request}).encode() + b"\n")
             process.stdin.flush()

@@ -2,7 +2,7 @@
 
 import asyncio
 import ssl
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -15,6 +15,7 @@ from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.authn.pki import Pair, issue_person
 from kajitori.apiserver.authn.pki_files import Pki, ensure
+from kajitori.apiserver.http.protocol import Application
 from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
@@ -90,12 +91,13 @@ async def scratch_cluster(
     apiserver: Sequence[str] = (),
     is_copy: bool = False,
     paths: Mapping[str, Handler] | None = None,
+    around: Callable[[Application], Application] = lambda application: application,
 ) -> AsyncIterator[ScratchCluster]:
     """Run a cluster, and yield it when its nodes are registered and the default namespace is ready for pods.
 
     `apiserver` has the flags that `server_flags` has checked; the process uses their features already. With `is_copy`,
     `storage` holds the copy of a cluster, which has its own DNS Service and StorageClasses. `paths` are
-    served besides the usual ones. Raises CommandError.
+    served besides the usual ones, and `around` may intercept requests. Raises CommandError.
     """
     clock = clock or SystemClock()
     settings = read_settings(apiserver)
@@ -104,7 +106,11 @@ async def scratch_cluster(
     registry = Registry(settings.versions.resources)
     faults = Faults(clock, ssl.PEM_cert_to_DER_cert(keys.undisturbed.certificate.decode()))
     server = ApiServer(
-        storage, registry, clock, replace(settings.server, journal=JournalConfig()), around=faults.around
+        storage,
+        registry,
+        clock,
+        replace(settings.server, journal=JournalConfig()),
+        around=lambda inner: faults.around(around(inner)),
     )
     config = wiring.SecurityConfig(keys.pki, "10.89.0.1", has_ingress=False, simulation=SimulatedKubelets)
     config = replace(config, has_dns=not is_copy, has_volumes=not is_copy)

@@ -2,8 +2,6 @@
 
 import asyncio
 import gc
-import os
-import sysconfig
 import time
 from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
@@ -12,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from kajitori.app.settings.features import features_of
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
-from kajitori.app.test_cluster.environment import KUBECONFIG, environment_for
+from kajitori.app.test_cluster.environment import KUBECONFIG, command_environment
 from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host.linux_features import require_linux
@@ -40,12 +38,7 @@ def run_with_cluster(
     """Returns the command's exit code; for a signal 128 and its number, as shells do. With `source`, the cluster is a
     copy of that context or file. `etcd` is the number of members that store it, instead of memory.
     Raises CommandError."""
-    flags = for_test_cluster(apiserver)
-    use(features_of(flags))
-    try:
-        checked = checked_nodes(nodes)
-    except BadConfiguration as error:
-        raise CommandError(str(error)) from error
+    checked, flags = read_cluster_options(nodes, apiserver)
     copy = None
     if source is not None:
         from kajitori.app.commands.copying import copy_of, without_webhooks
@@ -53,6 +46,16 @@ def run_with_cluster(
         copy, flags = copy_of(source, checked), without_webhooks(flags)
     with temporary_directory() as folder, signal_relay(FORWARDED) as pass_on:
         return event_loop.run(_run(command, checked, flags, copy, etcd, folder, pass_on))
+
+
+def read_cluster_options(nodes: int | Path, apiserver: Sequence[str]) -> tuple[Nodes, Sequence[str]]:
+    """Check the nodes and the flags, and switch this process to their features. Raises CommandError."""
+    flags = for_test_cluster(apiserver)
+    use(features_of(flags))
+    try:
+        return checked_nodes(nodes), flags
+    except BadConfiguration as error:
+        raise CommandError(str(error)) from error
 
 
 async def _run(
@@ -94,7 +97,7 @@ async def _run(
         if received:
             return 128 + received[0]
         try:
-            process = await stack.enter_async_context(running(command, _environment(kubeconfig)))
+            process = await stack.enter_async_context(running(command, command_environment(kubeconfig)))
         except OSError as error:
             raise CannotRun(command[0], error) from error
         for early in received:  # while it started
@@ -111,9 +114,3 @@ def _members(folder: Path, count: int) -> "AbstractAsyncContextManager[LocalMemb
     except ImportError as error:
         raise CommandError(f"--etcd: {error.name} is missing: {extra_command('etcd')}") from error
     return local_members(folder / "etcd", count, SystemClock())
-
-
-def _environment(kubeconfig: Path) -> dict[str, str]:
-    """Ours, where the bundled kubectl is found if there is no other."""
-    path = os.pathsep.join(filter(None, (os.environ.get("PATH"), sysconfig.get_path("scripts"))))
-    return environment_for(kubeconfig, os.environ) | {"PATH": path}

@@ -2,6 +2,7 @@
 quickly."""
 
 import os
+import sysconfig
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -9,6 +10,10 @@ KUBECONFIG = "kubeconfig"
 """The name of the administrator's kubeconfig in a test cluster's directory, as in a data directory."""
 CACHE = "cache"
 """The subdirectory for kubectl's discovery cache."""
+EXPLORED_KUBECONFIG = "KAJITORI_EXPLORED_KUBECONFIG"
+"""The variable with which `kajitori test --explore` makes pytest's fixtures use the cluster of the run."""
+REPEAT_COMMAND = "KAJITORI_REPEAT_COMMAND"
+"""The variable with the text that a report puts before a fault point, if pytest has started the exploration."""
 POD_TOKEN = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 """It is there if the tests run in a pod."""
 _PYTHON_PATH = str(Path(__file__).with_name("python_path"))
@@ -39,3 +44,9 @@ def environment_for(kubeconfig: Path, base: Mapping[str, str]) -> dict[str, str]
         paths = dict.fromkeys(filter(None, (_PYTHON_PATH, *base.get("PYTHONPATH", "").split(os.pathsep))))
         found |= {"PYTHONPATH": os.pathsep.join(paths), "KAJITORI_HIDDEN_DIRECTORY": str(POD_TOKEN.parent)}
     return found | {"KUBECACHEDIR": str(kubeconfig.parent / CACHE)}
+
+
+def command_environment(kubeconfig: Path) -> dict[str, str]:
+    """Ours, where the bundled kubectl is found if there is no other."""
+    path = os.pathsep.join(filter(None, (os.environ.get("PATH"), sysconfig.get_path("scripts"))))
+    return environment_for(kubeconfig, os.environ) | {"PATH": path}

@@ -170,7 +170,7 @@ class Faults:
         self._count += 1
         response = None if is_down else await self._disturbed(application, request, info, rule)
         if response is None:
-            return await _cut(request)
+            return await drop_connection(request)
         record["code"] = response.status
         if method == "WATCH" and response.source is not None:
             response.source = watch = OpenWatch(request, info, response, self._clock, self._watches)
@@ -187,7 +187,7 @@ class Faults:
         rule.fired += 1
         await self._clock.sleep(rule.delay_s)
         if rule.answer == Expired.code and info.verb == "watch":
-            return Response(200, orjson.dumps({"type": "ERROR", "object": ERRORS[rule.answer](info).status()}) + b"\n")
+            return expired_watch(info)
         if rule.answer:
             return status_response(ERRORS[rule.answer](info), request.headers.get("accept", ""))
         if rule.cut == "before":
@@ -200,7 +200,11 @@ class Faults:
         return None
 
 
-async def _cut(request: Request) -> Response:
+def expired_watch(info: RequestInfo) -> Response:
+    return Response(200, orjson.dumps({"type": "ERROR", "object": ERRORS[Expired.code](info).status()}) + b"\n")
+
+
+async def drop_connection(request: Request) -> Response:
     """Drop the connection without a response."""
     await asyncio.sleep(0)  # the first step of a request runs before its connection can be taken
     if isinstance(request.connection, HttpConnection):

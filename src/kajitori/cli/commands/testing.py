@@ -3,12 +3,14 @@
 import gc
 import sys
 from pathlib import Path
+from typing import Any
 
 import click
 
 from kajitori.app.flags.features import FEATURE_GATES_HELP, feature_flags
 from kajitori.app.flags.number_or_file import NumberOrFile
 from kajitori.cli.help import Command
+from kajitori.cli.options.exploration import ExploringCommand, check_exploration, exploration_options, run_exploration
 from kajitori.cli.options.shared import from_option
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.upstream.release import RELEASE, RELEASES
@@ -20,13 +22,14 @@ _gates_option = click.option("--feature-gates", multiple=True, metavar="NAME=BOO
 
 
 @click.command(
-    cls=Command,
+    cls=ExploringCommand,
     context_settings={"ignore_unknown_options": True},
     examples=(
         "kajitori test -- pytest tests/",
         "kajitori test --nodes 3 -- kubectl get nodes",
         "kajitori test --kubernetes-version 1.34 -- helm install web ./chart",
         "kajitori test --from prod -- kubectl drain worker-1 --ignore-daemonsets",
+        "kajitori test --explore --operator bin/manager -- ./test.sh",
     ),
 )
 @click.option(
@@ -57,6 +60,7 @@ _gates_option = click.option("--feature-gates", multiple=True, metavar="NAME=BOO
     metavar="FILE|TAG=DIR",
     help="With --containers, load an archive, or build an image.toml or a Dockerfile. Repeatable.",
 )
+@exploration_options
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
 def test(
     nodes: int | Path | None,
@@ -68,12 +72,14 @@ def test(
     containers: bool,
     image: tuple[str, ...],
     command: tuple[str, ...],
+    **exploration: Any,
 ) -> None:
     """Run a command against a temporary cluster.
 
     COMMAND finds the cluster in KUBECONFIG. The cluster is in memory, has controllers, a scheduler and simulated
     nodes, and needs no root. The exit code is that of COMMAND.
     """
+    check_exploration(exploration)
     if image and not containers:
         raise click.UsageError("--image needs --containers")
     if containers and source is not None:
@@ -89,6 +95,8 @@ def test(
 
         sys.exit(run_with_containers(command, nodes, apiserver_arg, image))
     gc.disable()  # startup creates no garbage; the collector is enabled when the cluster is ready
+    if exploration["explore"]:
+        sys.exit(run_exploration(command, nodes, apiserver_arg, exploration))
     from kajitori.app.test_cluster.command import run_with_cluster
 
     sys.exit(run_with_cluster(command, nodes, apiserver_arg, source, etcd or 0))

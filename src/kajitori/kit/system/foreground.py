@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import shlex
 import shutil
 import signal
 import socket
@@ -12,7 +13,7 @@ from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mappi
 from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 
-from kajitori.kit.system.children import spawn
+from kajitori.kit.system.children import exit_code_of, spawn
 from kajitori.kit.system.processes import end_with_parent
 
 PassOn = Callable[[int, int], None]
@@ -27,8 +28,51 @@ async def running(command: Sequence[str], environment: Mapping[str, str]) -> Asy
     else:
         program = shutil.which(command[0], path=environment.get("PATH")) or command[0]
         process = await asyncio.create_subprocess_exec(program, *command[1:], env=environment)
-        with _guarded(process.pid):
+        with ending_with_this_process(process.pid):
             yield process
+
+
+def shell_line(command: Sequence[str]) -> str:
+    return subprocess.list2cmdline(command) if sys.platform == "win32" else shlex.join(command)
+
+
+@contextmanager
+def process_tree(
+    command: str | Sequence[str], environment: Mapping[str, str], log: Path
+) -> Iterator[asyncio.Future[int]]:
+    """Start a command, or a line for the shell, and yield its future exit code. It is killed together with its children
+    when the block ends. Raises OSError."""
+    if not isinstance(command, str):
+        command = [shutil.which(command[0], path=environment.get("PATH")) or command[0], *command[1:]]
+    with log.open("ab") as output:
+        process = subprocess.Popen(
+            command,
+            shell=isinstance(command, str),
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+        )
+    with process, _killing_tree(process.pid), exit_code_of(process) as exited:
+        yield exited
+
+
+@contextmanager
+def _killing_tree(pid: int) -> Iterator[None]:
+    if sys.platform == "win32":
+        with ending_with_this_process(pid):
+            try:
+                yield
+            finally:
+                subprocess.run(["taskkill", "/F", "/T", "/PID", str(pid)], capture_output=True, check=False)
+    else:
+        try:
+            with ending_with_this_process(-pid, "KILL"):
+                yield
+        finally:
+            with suppress(ProcessLookupError, PermissionError):  # macOS has the second for a group of zombies
+                os.killpg(pid, signal.SIGKILL)
 
 
 if sys.platform == "win32":
@@ -37,7 +81,7 @@ if sys.platform == "win32":
     _REMOVES = "import shutil, sys; sys.stdin.read(); shutil.rmtree(sys.argv[1], ignore_errors=True)"
 
     @contextmanager
-    def _guarded(pid: int) -> Iterator[None]:
+    def ending_with_this_process(pid: int) -> Iterator[None]:
         with ExitStack() as stack:
             with suppress(ProcessLookupError, PermissionError):  # it has ended already
                 stack.enter_context(kernel32.job_of(pid))
@@ -62,14 +106,20 @@ if sys.platform == "win32":
     def replace_process(program: Path, arguments: Sequence[str], environment: Mapping[str, str]) -> None:
         for key in (signal.SIGINT, signal.SIGBREAK):
             signal.signal(key, lambda *_: None)
-        with subprocess.Popen([str(program), *arguments[1:]], env=environment) as child, _guarded(child.pid):
+        with (
+            subprocess.Popen([str(program), *arguments[1:]], env=environment) as child,
+            ending_with_this_process(child.pid),
+        ):
             sys.exit(child.wait())
 
 else:
 
     @contextmanager
-    def _guarded(pid: int) -> Iterator[None]:
-        guard = spawn(["/bin/sh", "-c", f"read -r _ || kill {pid}"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    def ending_with_this_process(pid: int, name: str = "TERM") -> Iterator[None]:
+        """If this process is killed within the block, another sends the signal of this name."""
+        guard = spawn(
+            ["/bin/sh", "-c", f"read -r _ || kill -s {name} -- {pid}"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL
+        )
         try:
             yield
         finally:

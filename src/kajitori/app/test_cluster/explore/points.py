@@ -98,9 +98,9 @@ class WriteLog:
         is_due = self._point is not None and self._matches + 1 == self._point.number
         return is_due and self.reached is None and self._is_match(write)
 
-    def record(self, write: Write) -> FaultType | None:
+    def record(self, write: Write, *, can_inject: bool = True) -> FaultType | None:
         """Count a write that changes something. Returns the fault to inject."""
-        is_reached = self.is_next(write)
+        is_reached = can_inject and self.is_next(write)
         self.writes.append(write)
         self._matches += self._is_match(write)
         if self._point is None or not is_reached:

@@ -11,7 +11,7 @@ _FAULTS = {
     FaultType.KILL: "The operator was killed after `{}`, and restarted.",
     FaultType.REJECT: "The operator's `{}` was rejected.",
     FaultType.LOSE: "The response to the operator's `{}` was lost.",
-    FaultType.MISS: "The operator saw no changes from the test's `{}` until after its next step.",
+    FaultType.MISS: "The operator missed the events of the test's `{}`, and had to list again.",
 }
 
 
@@ -32,13 +32,14 @@ def format_summary(report: Report) -> str:
 
 
 def format_report(report: Report, command_for: Callable[[FaultPoint], str] | None = None) -> str:
-    """`command_for` returns the command that repeats one run. The programs' output is shown only for such a run."""
+    """`command_for` returns the command that repeats one run. The programs' output is shown only for such a run,
+    and for a flaky one."""
     lines: list[str] = []
     for result in report.failed:
         lines += _describe_failure(result)
         if command_for is not None:
             lines.append(f"  Repeat: {command_for(result.point)}")
-        if report.total == 1 and result.output:
+        if result.output and (report.total == 1 or result.reached is None):
             lines.append(result.output)
         lines.append("")
     lines += [f"NOT REACHED {result.point}" for result in report.unreached]

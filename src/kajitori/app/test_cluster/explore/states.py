@@ -1,6 +1,7 @@
 """Compares the objects of two runs, apart from what differs by chance. Pure."""
 
 import re
+from base64 import b64decode
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -13,8 +14,12 @@ from kajitori.api.redaction import HIDDEN, redacted
 
 VALUE_MAX = 200
 """The characters of a value that are shown."""
+SECRET_MIN = 6
+"""Shorter values of Secrets are not searched for in other text."""
+_TOKEN_VOLUME = re.compile(r"(?<=kube-api-access-)\w{5}")
 _UID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?")
+_LAST_PART = re.compile(r"(\.[\w-]+|\[[^\[]*\])$")
 _BOOKKEEPING = frozenset(("resourceVersion", "managedFields", "generation", "observedGeneration"))
 _UNORDERED = frozenset(("conditions", "finalizers", "ownerReferences", "endpoints", "addresses"))
 _OPTIONAL_MAPS = ("labels", "annotations")
@@ -39,6 +44,7 @@ class IgnoreRule:
         found = re.fullmatch(r"([A-Za-z0-9*]+)(?:/([^:/\s]+))?(?::(\S+))?", text)
         if found is None:
             raise ValueError(f"cannot ignore {text!r}: write KIND[/NAME][:FIELD], such as ConfigMap/web:data.count")
+        self.is_for_objects = not found[3]
         self._object = re.compile(_translate_glob(f"{found[1]}/{found[2] or '*'}"), re.IGNORECASE)
         self._field = re.compile(_translate_glob(found[3] or "*") + r"([.\[].*)?")
 
@@ -58,7 +64,7 @@ class ExpectedState:
         self._examples = (first, second)
         one, other = _normalize(first), _normalize(second)
         self._stable = {*map(_key_of, one)} & {*map(_key_of, other)}
-        self._stable_namespaces = {key.namespace for key in self._stable}
+        self._stable_namespaces = {*map(namespace_of, one)} & {*map(namespace_of, other)}
         self._stable_names = {(obj["kind"], name_of(obj)) for obj in one} & {
             (obj["kind"], name_of(obj)) for obj in other
         }
@@ -68,20 +74,22 @@ class ExpectedState:
         self._varying: dict[Key, list[Object]] = {}
         for key, objects in self._expected.items():
             pairs = self._pair(key, objects, self._repeated.get(key, []))
-            self._varying[key] = [change for pair in pairs for change in difference(*pair)]
+            self._varying[key] = [change for pair in pairs for change in _list_variations(*pair)]
 
     def compare(self, objects: Sequence[Object]) -> list[str]:
         """One line for each difference, without the values of Secrets."""
         if objects in self._examples:
             return []
         actual = self._group(_normalize(objects))
-        return [line for key in sorted({*self._expected, *actual}) for line in self._describe(key, actual.get(key, []))]
+        known = [*self._examples[0], *objects]
+        keys = sorted({*self._expected, *actual})
+        return [line for key in keys for line in self._describe(key, actual.get(key, []), known)]
 
     def _group(self, objects: Iterable[Object]) -> dict[Key, list[Object]]:
         groups = defaultdict(list)
         for obj in objects:
             key = _key_of(obj)
-            if not any(rule.matches(key) for rule in self._ignore):
+            if not any(rule.matches(key) for rule in self._ignore if rule.is_for_objects):
                 groups[self._mask_random_names(key)].append(obj)
         return groups
 
@@ -91,7 +99,7 @@ class ExpectedState:
         namespace = key.namespace if not key.namespace or key.namespace in self._stable_namespaces else "*"
         return Key(key.kind, namespace, key.name if (key.kind, key.name) in self._stable_names else "*")
 
-    def _describe(self, key: Key, actual: list[Object]) -> Iterator[str]:
+    def _describe(self, key: Key, actual: list[Object], known: Sequence[Object]) -> Iterator[str]:
         expected = self._expected.get(key, [])
         fewest, most = sorted((len(expected), len(self._repeated.get(key, []))))
         if len(actual) < fewest:
@@ -101,20 +109,21 @@ class ExpectedState:
         for old, new in self._pair(key, expected, actual):
             if paths := self._changed_paths(key, old, new):
                 shown = {change["path"]: change for change in difference(redacted(old), redacted(new, old))}
-                yield from (f"changed: {key}: {path} {_format_change(shown.get(path))}" for path in paths)
+                yield from (f"changed: {key}: {path} {_format_change(shown.get(path), known)}" for path in paths)
 
     def _pair(self, key: Key, expected: list[Object], actual: list[Object]) -> Iterator[tuple[Object, Object]]:
-        """Pairs each object that has no equal with the most similar one."""
-        candidates = list(actual)
-        unequal = []
-        for old in expected:
-            if old in candidates:
-                candidates.remove(old)
-            else:
-                unequal.append(old)
-        for old in unequal[: len(candidates)]:
-            distances = [len(self._changed_paths(key, old, new)) for new in candidates]
-            yield old, candidates.pop(distances.index(min(distances)))
+        """Pairs the objects that have no equivalent, the most similar ones first."""
+        olds, news = dict(enumerate(expected)), dict(enumerate(actual))
+        distances = []
+        for old in list(olds):
+            for new in list(news):
+                if not (paths := self._changed_paths(key, olds[old], news[new])):
+                    del olds[old], news[new]
+                    break
+                distances.append((len(paths), old, new))
+        for _, old, new in sorted(distances):
+            if old in olds and new in news:
+                yield olds.pop(old), news.pop(new)
 
     def _changed_paths(self, key: Key, old: Object, new: Object) -> list[str]:
         varying = self._varying.get(key, ())
@@ -122,6 +131,15 @@ class ExpectedState:
             change["path"] for change in difference(old, new) if not any(_covers(each, change) for each in varying)
         ]
         return [path for path in paths if not any(rule.matches(_key_of(new), path) for rule in self._ignore)]
+
+
+def _list_variations(old: Object, new: Object) -> list[Object]:
+    """A map or list in which each run has an entry that the other lacks has random keys, and varies as a whole."""
+    changes = difference(old, new)
+    removed, added = (
+        {_LAST_PART.sub("", each["path"]) for each in changes if side not in each} for side in ("new", "old")
+    )
+    return [*changes, *({"path": parent} for parent in removed & added)]
 
 
 def _covers(variation: Object, change: Object) -> bool:
@@ -132,11 +150,28 @@ def _covers(variation: Object, change: Object) -> bool:
     return bool(change["path"].startswith((f"{parent}.", f"{parent}[")))
 
 
-def _format_change(change: Object | None) -> str:
+def _format_change(change: Object | None, known: Sequence[Object]) -> str:
     if change is None:
         return f"is {HIDDEN}"
     old, new = (orjson.dumps(change[side]).decode() if side in change else "absent" for side in ("old", "new"))
+    old, new = (hide_secret_values(text, known) for text in (old, new))
+    shared = next((at for at, (one, other) in enumerate(zip(old, new, strict=False)) if one != other), 0)
+    if (start := shared - VALUE_MAX // 2) > 0:
+        old, new = f"...{old[start:]}", f"...{new[start:]}"
     return f"is {_truncate(new)}, expected {_truncate(old)}"
+
+
+def hide_secret_values(text: str, objects: Iterable[Object]) -> str:
+    """Hides copies of the values of the Secrets among `objects`, as in a connection string or a log."""
+    secrets = (obj for obj in objects if (obj["apiVersion"], obj["kind"]) == ("v1", "Secret"))
+    forms = set()
+    for encoded in (value or "" for secret in secrets for value in (secret.get("data") or {}).values()):
+        plain = b64decode(encoded).decode(errors="replace")
+        forms |= {encoded, *plain.splitlines(), orjson.dumps(plain).decode()[1:-1]}
+    for form in sorted(forms, key=len, reverse=True):
+        if len(form) >= SECRET_MIN:
+            text = text.replace(form, HIDDEN)
+    return text
 
 
 def _truncate(text: str) -> str:
@@ -152,6 +187,7 @@ def _normalize(objects: Sequence[Object]) -> list[Object]:
     from one to its successor of the same name."""
     uids = {uid_of(obj) for obj in objects}
     text = _TIME.sub("<time>", orjson.dumps(objects).decode())
+    text = _TOKEN_VOLUME.sub("*", text)
     if names := _generated_names(objects):
         pattern = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
         text = re.sub(pattern, lambda found: names[found[0]], text)

@@ -1,0 +1,75 @@
+"""`kajitori test --explore`."""
+
+import asyncio
+import gc
+import sys
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from kajitori.apiserver.authn.pki import issue_person
+from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
+from kajitori.app.test_cluster.command import read_cluster_options
+from kajitori.app.test_cluster.explore.activity import IGNORED
+from kajitori.app.test_cluster.explore.points import FaultPoint
+from kajitori.app.test_cluster.explore.report import format_progress, format_report
+from kajitori.app.test_cluster.explore.runs import Run, RunOptions, Template
+from kajitori.app.test_cluster.explore.search import CannotExplore, Outcome, Report, Search, SearchOptions
+from kajitori.cluster.datadir.record import MASTERS
+from kajitori.kit.errors import CommandError
+from kajitori.kit.system import event_loop, signals
+from kajitori.kit.system.foreground import temporary_directory
+from kajitori.sim.groups import Nodes
+from kajitori.storage.memory import MemoryStorage
+
+
+def explore(
+    run: RunOptions,
+    search: SearchOptions,
+    nodes: int | Path,
+    apiserver: Sequence[str],
+    command_for: Callable[[FaultPoint], str],
+) -> int:
+    """Print the report, and return the exit code. Raises CommandError."""
+    checked, flags = read_cluster_options(nodes, apiserver)
+    with temporary_directory() as folder:
+        try:
+            report = event_loop.run(_search(run, search, checked, flags, folder))
+        except CannotExplore as error:
+            raise CommandError(str(error)) from None
+        except asyncio.CancelledError:
+            return 128 + signals.SIGINT
+    sys.stdout.write(f"\n{format_report(report, command_for)}\n")
+    return int(bool(report.failed) or report.unreached == report.results)
+
+
+async def _search(run: RunOptions, options: SearchOptions, nodes: Nodes, flags: Sequence[str], folder: Path) -> Report:
+    task = asyncio.current_task()
+    assert task is not None
+    signals.on_signal((signals.SIGINT, signals.SIGTERM, signals.SIGHUP), lambda _: task.cancel())
+    _show_progress("[0/?] recording two runs without faults")
+    template = await _make_template(nodes, flags, folder)
+    gc.freeze()
+    gc.enable()
+
+    async def play(point: FaultPoint | None) -> Outcome:
+        with TemporaryDirectory(dir=folder, ignore_cleanup_errors=True) as own:
+            return await Run(template, run, Path(own), point).play(lambda objects: not search.compare([objects]))
+
+    options = replace(options, ignore=(*IGNORED, *options.ignore))
+    search = Search(play, options, lambda report: _show_progress(format_progress(report)))
+    return await search.explore()
+
+
+async def _make_template(nodes: Nodes, flags: Sequence[str], folder: Path) -> Template:
+    keys = Keys.made_in(folder / "pki", time.time())
+    operator = issue_person(keys.pki.ca, "operator", (MASTERS,), time.time())
+    storage = MemoryStorage()
+    async with scratch_cluster(keys, storage, nodes=nodes, apiserver=flags):
+        return Template(keys, operator, storage.copy(), nodes, flags)
+
+
+def _show_progress(line: str) -> None:
+    sys.stderr.write(f"{line}\n")

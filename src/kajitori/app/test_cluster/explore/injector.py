@@ -1,0 +1,226 @@
+"""Stands between the API server and its clients in one run: records the writes, and injects the fault."""
+
+import asyncio
+from collections.abc import Coroutine
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+from urllib.parse import quote
+from weakref import WeakSet
+
+import orjson
+
+from kajitori.api.difference import difference
+from kajitori.api.errors import Expired, InternalError, StatusError
+from kajitori.api.meta import Object, is_deleting
+from kajitori.apiserver.http.protocol import Application, HttpConnection
+from kajitori.apiserver.requests.info import RequestInfo, is_long_running, request_info
+from kajitori.apiserver.requests.negotiation import decode_body
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import JSON, Response
+from kajitori.apiserver.requests.responses import status_response
+from kajitori.apiserver.requests.types import Request
+from kajitori.app.test_cluster.explore.activity import POLL_S, Activity
+from kajitori.app.test_cluster.explore.points import (
+    ANY_NAME,
+    FaultPoint,
+    FaultType,
+    Write,
+    WriteLog,
+    is_write,
+    write_of,
+)
+from kajitori.app.test_cluster.fault_rules import ERRORS
+from kajitori.app.test_cluster.faults import drop_connection, expired_watch
+from kajitori.app.test_cluster.open_watch import OpenWatch
+from kajitori.client.interface import Client
+from kajitori.kit.clock import Clock, within
+
+STEP_DELAY_MAX_S = 8.0
+"""The longest that a write of the test waits for the operator. Some clients give up after 10 s."""
+
+
+class Injector:
+    """`certificate` identifies the operator, in DER. Every other client is the test."""
+
+    def __init__(
+        self, point: FaultPoint | None, certificate: bytes, clock: Clock, activity: Activity, idle_s: float
+    ) -> None:
+        self._fault = point.fault if point else None
+        self.operator_log = WriteLog(None if self._fault is FaultType.MISS else point)
+        self.test_log = WriteLog(point if self._fault is FaultType.MISS else None)
+        self.has_connected = False
+        self._killed: asyncio.Future[int] = asyncio.Future()
+        """Done from the fault point until the next process starts. No request of the operator is served meanwhile."""
+        self.sighted = asyncio.Event()
+        """Cleared while the operator misses changes."""
+        self.sighted.set()
+        self.read_resources: set[str] = set()
+        self.leases: set[tuple[str, str]] = set()
+        """The name and namespace of each Lease that the operator has written."""
+        self._certificate = certificate
+        self._clock = clock
+        self._activity = activity
+        self._idle_s = idle_s
+        self._client: Client | None = None
+        self._requested: set[tuple[str, str]] = set()
+        self._connections: WeakSet[HttpConnection] = WeakSet()
+        self._watches: dict[OpenWatch, None] = {}
+        self._unseen: set[str] = set()
+        """The paths of the objects that the test has written since it last waited for the operator."""
+        self._missed_path = ""
+        self._timer: asyncio.Task[None] | None = None
+
+    def activate(self, client: Client) -> None:
+        """Begin to record. `client` bypasses the injector."""
+        self._client = client
+
+    def expect_new_process(self) -> asyncio.Future[int]:
+        """Returns a future that is done when the new process is to be killed."""
+        self._abort_connections()
+        self._requested.clear()
+        self._killed = asyncio.Future()
+        return self._killed
+
+    def close(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._abort_connections()
+        self.sighted.set()
+
+    def _abort_connections(self) -> None:
+        for connection in list(self._connections):
+            connection.abort()
+
+    def around(self, application: Application) -> Application:
+        def respond(request: Request) -> Coroutine[Any, Any, Response]:
+            info = request_info(request.method, request.path, request.query)
+            if request.certificate == self._certificate:
+                return self._serve_operator(application, request, info)
+            if self._client is not None and _is_persistent_write(request, info):
+                return self._serve_step(application, request, info)
+            return application(request)
+
+        return respond
+
+    # The operator's requests
+
+    async def _serve_operator(self, application: Application, request: Request, info: RequestInfo) -> Response:
+        if isinstance(request.connection, HttpConnection):
+            self._connections.add(request.connection)
+        self.has_connected = True
+        if self._killed.done():
+            return await drop_connection(request)
+        if info.resource == "leases":
+            if request.method != "GET":
+                self.leases.add((_identify(request, info)[0].name, info.namespace))
+            return await application(request)
+        if not self.sighted.is_set():
+            await self.sighted.wait()
+            if info.verb == "watch" and request.query.get("resourceVersion") not in ("", "0"):
+                return expired_watch(info)
+        self._note_request(info)
+        if _is_persistent_write(request, info):
+            return await self._serve_write(application, request, info)
+        response = await application(request)
+        if info.verb == "watch" and response.source is not None:
+            response.source = OpenWatch(request, info, response, self._clock, self._watches)
+        return response
+
+    def _note_request(self, info: RequestInfo) -> None:
+        if (info.verb, info.path) not in self._requested:
+            self._requested.add((info.verb, info.path))
+            self._activity.touch()
+        if info.resource and info.verb in ("get", "list", "watch"):
+            self.read_resources.add(info.resource)
+            self._activity.is_starting = False
+
+    async def _serve_write(self, application: Application, request: Request, info: RequestInfo) -> Response:
+        write, path = _identify(request, info)
+        before = await self._read(path)
+        is_due = self._fault is FaultType.REJECT and self.operator_log.is_next(write)
+        if is_due and await _would_change(application, request, info, before) and self.operator_log.is_next(write):
+            self.operator_log.record(write)
+            self._activity.touch()
+            return status_response(ERRORS[InternalError.code](info), request.headers.get("accept", ""))
+        response = await application(request)
+        if response.status >= 300 or (info.verb != "create" and before and before == await self._read(path)):
+            return response
+        fault = self.operator_log.record(write, can_inject=self._fault is not FaultType.REJECT)
+        if fault is FaultType.KILL:
+            self._activity.is_starting = True
+            self._killed.set_result(0)
+            await self._clock.sleep(POLL_S)  # the process must end without seeing an error
+        return response if fault is None else await drop_connection(request)
+
+    async def _read(self, path: str) -> Object | None:
+        if not path or self._client is None:
+            return None
+        status, _, body = await self._client.raw("GET", quote(path))
+        return orjson.loads(body) if status == 200 else None
+
+    # The test's writes
+
+    async def _serve_step(self, application: Application, request: Request, info: RequestInfo) -> Response:
+        """The operator sees each state of an object before the test changes it again, unless it is to miss one."""
+        write, path = _identify(request, info)
+        path = path.removesuffix(f"/{info.subresource}")
+        is_fault_point = self.test_log.record(write) is not None
+        if self.sighted.is_set() and (is_fault_point or path in self._unseen):
+            with suppress(TimeoutError):
+                await within(self._clock, STEP_DELAY_MAX_S, self._activity.wait_until_idle(self._idle_s))
+            self._unseen.clear()
+        if path:
+            self._unseen.add(path)
+        if is_fault_point:
+            self._hide_changes(path)
+        response = await application(request)
+        if not self.sighted.is_set():
+            is_overwritten = path == self._missed_path and not is_fault_point
+            self._show_changes_after(0.0 if is_overwritten else 2 * self._idle_s)
+        return response
+
+    def _hide_changes(self, path: str) -> None:
+        """The operator has to list again, and gets no response until `_show_changes`."""
+        self._missed_path = path
+        self.sighted.clear()
+        for watch in list(self._watches):
+            watch.fail(ERRORS[Expired.code](watch.info))
+        self._show_changes_after(2 * self._idle_s)
+
+    def _show_changes_after(self, delay_s: float) -> None:
+        """There must be a time limit, because the test may be waiting for the operator."""
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = asyncio.create_task(self._show_changes(delay_s))
+
+    async def _show_changes(self, delay_s: float) -> None:
+        await self._activity.sleep(delay_s)
+        self._requested.clear()
+        self._activity.is_starting = True
+        self.sighted.set()
+
+
+def _is_persistent_write(request: Request, info: RequestInfo) -> bool:
+    return is_write(info) and not is_long_running(info) and not request.query.get("dryRun")
+
+
+def _identify(request: Request, info: RequestInfo) -> tuple[Write, str]:
+    """The write, and the path of its object if it has a name."""
+    if info.name:
+        return write_of(info, ""), request.path
+    name = ""
+    with suppress(StatusError, LookupError, TypeError):  # the server reports a malformed body
+        name = str(decode_body(request.body, request.headers.get("content-type", ""))["metadata"]["name"] or "")
+    write = write_of(info, name)
+    return write, "" if write.name == ANY_NAME else f"{request.path.rstrip('/')}/{name}"
+
+
+async def _would_change(application: Application, request: Request, info: RequestInfo, before: Object | None) -> bool:
+    if info.verb in ("create", "deletecollection"):
+        return before is None
+    if info.verb == "delete":
+        return before is not None and not is_deleting(before)
+    headers = {**request.headers, "accept": JSON, "accept-encoding": ""}
+    response = await application(replace(request, query=Query(f"dryRun=All&{request.query.text}"), headers=headers))
+    return response.status < 300 and bool(difference(before or {}, orjson.loads(response.body or b"{}")))

@@ -1,0 +1,119 @@
+"""The options of `kajitori test --explore`."""
+
+import os
+import shlex
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, TypeVar
+
+import click
+from click.core import ParameterSource
+
+from kajitori.app.test_cluster.environment import REPEAT_COMMAND
+from kajitori.cli.help import Command
+from kajitori.kit.system.resources import cores
+
+_IS_PLAIN = "kajitori.without-exploration"
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+class ExploringCommand(Command):
+    """Without --explore, its options belong to COMMAND, as in `kajitori test kubectl wait --timeout=5s`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        ctx.meta[_IS_PLAIN] = "--explore" not in args and "--" not in args
+        return super().parse_args(ctx, args)
+
+    def make_parser(self, ctx: click.Context) -> Any:
+        if not ctx.meta.get(_IS_PLAIN):
+            return super().make_parser(ctx)
+        first = next(at for at, each in enumerate(self.params) if each.name == "explore")
+        return click.Command(self.name, params=[*self.params[:first], self.params[-1]]).make_parser(ctx)
+
+
+def _seconds_option(name: str, default: float, text: str) -> Callable[[F], F]:
+    seconds = click.FloatRange(0.1, 86400)
+    return click.option(name, type=seconds, default=default, metavar="SECONDS", help=f"{text} [default: {default}]")
+
+
+def exploration_options(command: F) -> F:
+    options: list[Callable[[F], F]] = [
+        click.option("--explore", is_flag=True, help="Repeat COMMAND once per fault point. The options below need it."),
+        click.option("--operator", metavar="COMMAND", help="Shell command that runs the operator."),
+        click.option("--setup", metavar="COMMAND", help="Shell command that runs before the operator starts."),
+        click.option("--ignore", multiple=True, metavar="KIND[/NAME][:FIELD]", help="Do not compare this. Repeatable."),
+        click.option("--fault-point", metavar="POINT", help="Try only this fault point from a report."),
+        click.option(
+            "--jobs", type=click.IntRange(1, 64), metavar="N", help="Parallel runs. [default: 2 per core, up to 8]"
+        ),
+        click.option(
+            "--max-runs",
+            type=click.IntRange(1, 10000),
+            default=500,
+            metavar="N",
+            help="Fault points to try. [default: 500]",
+        ),
+        _seconds_option("--idle", 1, "Time without changes after which the operator is done."),
+        _seconds_option("--recovery", 15, "Time after COMMAND in which a difference may disappear."),
+        _seconds_option("--timeout", 120, "Time limit of each run."),
+    ]
+    for option in reversed(options):
+        command = option(command)
+    return command
+
+
+def check_exploration(options: Mapping[str, Any]) -> None:
+    """Raises UsageError."""
+    context = click.get_current_context()
+    given = [name for name in options if context.get_parameter_source(name) is ParameterSource.COMMANDLINE]
+    if given and not options["explore"]:
+        raise click.UsageError(f"--{given[0].replace('_', '-')} needs --explore")
+    if options["explore"] and not options["operator"]:
+        raise click.UsageError("--explore needs --operator COMMAND")
+    if options["explore"] and any(context.params[name] for name in ("containers", "source", "etcd")):
+        raise click.UsageError("--explore cannot be combined with --containers, --from or --etcd")
+
+
+def run_exploration(
+    test: Sequence[str], nodes: int | Path, apiserver: Sequence[str], options: Mapping[str, Any]
+) -> int:
+    from kajitori.app.test_cluster.explore.command import explore
+    from kajitori.app.test_cluster.explore.points import FaultPoint, parse_point
+    from kajitori.app.test_cluster.explore.runs import RunOptions
+    from kajitori.app.test_cluster.explore.search import SearchOptions
+    from kajitori.app.test_cluster.explore.states import IgnoreRule
+
+    try:
+        search = SearchOptions(
+            ignore=[IgnoreRule(text) for text in options["ignore"]],
+            only=None if options["fault_point"] is None else parse_point(options["fault_point"]),
+            jobs=options["jobs"] or min(2 * cores(), 8),
+            max_runs=options["max_runs"],
+        )
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
+    run = RunOptions(
+        operator=options["operator"],
+        setup=options["setup"] or "",
+        test=test,
+        idle_s=options["idle"],
+        recovery_s=options["recovery"],
+        timeout_s=options["timeout"],
+    )
+
+    def command_for(point: FaultPoint) -> str:
+        if outer := os.environ.get(REPEAT_COMMAND):
+            return f"{outer}{shlex.quote(str(point))}"
+        return shlex.join(["kajitori", "test", *_given_options(), "--fault-point", str(point), "--", *test])
+
+    return explore(run, search, nodes, apiserver, command_for)
+
+
+def _given_options() -> Iterator[str]:
+    context = click.get_current_context()
+    for option in context.command.params:
+        name = option.name or ""
+        if name in ("command", "fault_point") or context.get_parameter_source(name) is not ParameterSource.COMMANDLINE:
+            continue
+        for value in context.params[name] if option.multiple else [context.params[name]]:
+            yield from [option.opts[0]] if value is True else [option.opts[0], str(value)]

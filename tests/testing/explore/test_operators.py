@@ -1,0 +1,135 @@
+"""`kajitori test --explore` and the pytest marker, with real processes.
+
+With KAJITORI_EXPLORATIONS=N, all fault points of all operators are tried, and those of the corrected ones N times.
+"""
+
+import os
+import shlex
+import signal
+import subprocess
+import sys
+import time
+
+import pytest
+
+from kajitori.kit.system.processes import start_time
+from tests.support import faulty_operators
+
+pytestmark = pytest.mark.slow
+PROGRAM = (sys.executable, "-I", "-S", faulty_operators.__file__)
+TEST = (sys.executable, "-m", "kajitori", "test")
+EXPLORATIONS = int(os.environ.get("KAJITORI_EXPLORATIONS", "0"))
+BUGS = {
+    "missing_secret": ("kill:create:secrets:tls:1", "missing: Secret default/internal-tls"),
+    "leaked_claim": ("reject:delete:persistentvolumeclaims:data:1", "leaked: PersistentVolumeClaim default/data"),
+    "unfinished_update": ("kill:patch:databases:db:1", 'Secret default/login: data.password is "<redacted, changed>"'),
+    "skipped_restart": ("kill:patch:configmaps:db:1", 'Pod default/db: metadata.labels.size is "1", expected "2"'),
+    "duplicate": ("lose:create:pods:*:1", "duplicate: Pod default/db-* (2 instead of 1)"),
+    "stuck": ("reject:patch:databases:db:1", "Database default/db: status is absent"),
+    "missed_deletion": ("miss:delete:databases:db:1", "leaked: PersistentVolumeClaim default/data"),
+    "reused_name": ("miss:delete:databases:db:1", 'metadata.labels.owner is "<unknown uid>", expected "<uid>"'),
+}
+
+
+def run(*command, **options):
+    streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    done = subprocess.run(command, text=True, check=False, **streams, **options)
+    return done.returncode, done.stdout
+
+
+def explore(name, version, *options):
+    operator = shlex.join((*PROGRAM, version, name))
+    return run(*TEST, "--explore", "--operator", operator, "--jobs=8", *options, "--", *PROGRAM, "test", name)
+
+
+def find_failure(output, name):
+    point, difference = BUGS[name]
+    section = output.partition(f"FAILED {point}\n")[2].partition("\n\n")[0]
+    assert difference in section, output
+    return section
+
+
+@pytest.mark.parametrize("name", faulty_operators.STEPS)
+def test_bug_is_found(name):
+    only = [] if EXPLORATIONS or name == "missed_deletion" else [f"--fault-point={BUGS[name][0]}"]
+    code, output = explore(name, "faulty", "--recovery=2", *only)
+    find_failure(output, name)
+    assert code == 1 and faulty_operators.PASSWORD not in output
+
+
+@pytest.mark.parametrize("name", BUGS if EXPLORATIONS else ["skipped_restart"])
+@pytest.mark.parametrize("repetition", range(EXPLORATIONS or 1))
+def test_corrected_operator_gives_no_alarm(name, repetition):
+    code, output = explore(name, "corrected")
+    assert code == 0 and output.endswith(" passed, 0 failed, 0 not reached\n"), output
+
+
+def test_printed_command_repeats_one_run():
+    section = find_failure(explore("missing_secret", "faulty", "--recovery=2", "--max-runs=2")[1], "missing_secret")
+    code, output = run(sys.executable, "-m", *shlex.split(section.partition("Repeat: ")[2]))
+    assert code == 1 and section in output and output.endswith("0 passed, 1 failed, 0 not reached\n")
+
+
+def test_point_that_is_not_reached_does_not_pass():
+    code, output = explore("stuck", "corrected", "--fault-point=kill:create:secrets:ca:2")
+    assert code == 1 and "NOT REACHED kill:create:secrets:ca:2" in output
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("--explore -- true", "--explore needs --operator"),
+        ("--operator x -- true", "--operator needs --explore"),
+        ("--explore --operator x --containers -- true", "cannot be combined"),
+        ("--explore --operator x --ignore status.phase -- true", "write KIND[/NAME][:FIELD]"),
+        ("--explore --operator no-such-program -- true", "the operator exited with code 127"),
+        ("--explore --operator x --setup 'sleep 600' --timeout 0.1 -- true", "did not end within the timeout"),
+    ],
+)
+def test_mistake_is_reported(arguments, message):
+    code, output = run(*TEST, *shlex.split(arguments))
+    assert code and message in output
+
+
+def test_without_explore_its_options_belong_to_the_command():
+    assert run(*TEST, "echo", "--timeout=5s", "--ignore", "x") == (0, "--timeout=5s --ignore x\n")
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_children_of_the_operator_end_with_the_command(tmp_path, number):
+    os.mkfifo(tmp_path / "pid")
+    command = (*TEST, "--explore", "--jobs=1", "--operator", "sleep 3600 & echo $! > pid; wait", "--", "true")
+    with subprocess.Popen(command, cwd=tmp_path) as process:
+        pid = int((tmp_path / "pid").read_text())
+        process.send_signal(number)
+    deadline = time.monotonic() + 60
+    while start_time(pid) is not None:
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+MARKED = f"""
+import pytest
+pytest_plugins = ["kajitori.testing.fixtures"]
+
+@pytest.mark.cluster(nodes=2)
+@pytest.mark.explore(operator={[*PROGRAM, "faulty", "missing_secret"]}, recovery_s=2)
+def test_secrets(cluster):
+    assert len(cluster.all("node")) == 2
+    cluster.run(*{PROGRAM}, "test", "missing_secret")
+    cluster.until("secret", "tls", bool)
+
+@pytest.mark.explore
+def test_without_operator(cluster): ...
+"""
+
+
+def test_marker_explores_a_test(tmp_path):
+    (tmp_path / "test_db.py").write_text(MARKED)
+    option = f"--cluster-fault-point={BUGS['missing_secret'][0]}"
+    environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    code, output = run(
+        sys.executable, "-m", "pytest", "-p", "kajitori.testing.fixtures", option, cwd=tmp_path, env=environment
+    )
+    assert f"Repeat: pytest test_db.py::test_secrets {option}" in find_failure(output, "missing_secret")
+    assert code == 1 and "test_secrets [1/1]" in output and "name the command of the operator" in output
