@@ -80,7 +80,7 @@ async def view_last_applied(k: Kubectl) -> None:
     for target in await select(k, k.flags.words, lists=True):
         if not (last := _last_applied(target, target.obj)):
             raise Error(f"no last-applied-configuration annotation found on resource: {target.name}")
-        k.call.out((k.printer or yaml_text)(last))
+        k.call.out(json_text(last, 2) + "\n" if k.flags.text("output") == "json" else (k.printer or yaml_text)(last))
 
 
 def _last_applied(target: Target, current: Object) -> Object:
@@ -212,11 +212,10 @@ async def replace(k: Kubectl) -> None:
 
 
 async def _replace(k: Kubectl, target: Target) -> None:
-    metadata = target.obj["metadata"]
+    obj = with_last_applied(target.obj) if ANNOTATION_LAST_APPLIED in annotations_of(target.obj) else target.obj
     try:
-        if not metadata.get("resourceVersion"):
-            metadata["resourceVersion"] = (await k.read(target.path()))["metadata"]["resourceVersion"]
-        obj = with_last_applied(target.obj) if ANNOTATION_LAST_APPLIED in annotations_of(target.obj) else target.obj
+        if not obj["metadata"].get("resourceVersion"):
+            obj["metadata"]["resourceVersion"] = (await k.read(target.path()))["metadata"]["resourceVersion"]
         target.obj = await k.write("PUT", target.path(), obj, fieldValidation=k.validation)
     except StatusError as error:
         raise from_source(error, "replacing", target.source) from None

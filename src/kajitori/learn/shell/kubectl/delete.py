@@ -59,7 +59,7 @@ async def remove(k: Kubectl, target: Target, options: Object) -> Target:
     response: Object = {}
     if k.dry_run != "client":
         response = await k.write("DELETE", target.path(), options | ({"dryRun": ["All"]} if k.dry_run else {}))
-    operation = "force deleted" if options.get("gracePeriodSeconds") == 0 else "deleted"
+    operation = "force deleted" if k.name == "delete" and options.get("gracePeriodSeconds") == 0 else "deleted"
     place = f" from {target.namespace} namespace" if target.namespace else ""
     is_brief = k.flags.text("output") == "name"
     k.say(str(target) if is_brief else f'{target.kind_name} "{target.name}" {operation}{place}{k.suffix}')
