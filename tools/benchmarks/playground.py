@@ -86,7 +86,7 @@ def main() -> None:
                 first_visits_s.append(_ready_s(page, site))
                 if visit < options.rounds:
                     continue
-                print(Measurement("download, as sent", sum(site.sent.values()) / 1e6, "MB", 15).row())
+                print(Measurement("download, as sent", sum(site.sent.values()) / 1e6, "MB", 17).row())
                 print(Measurement("first visit until ready, median", statistics.median(first_visits_s), "s", 10).row())
                 for each in _commands(page, options.pods, options.rounds):
                     print(each.row(), flush=True)

@@ -1,9 +1,9 @@
-"""python -m tools.compare api|dns|drain|ingress|kubectl|scheduler [OPTIONS]"""
+"""python -m tools.compare api|dns|drain|ingress|kubectl|playground|scheduler [OPTIONS]"""
 
 import importlib
 import sys
 
-SUBJECTS = ("api", "dns", "drain", "ingress", "kubectl", "scheduler")
+SUBJECTS = ("api", "dns", "drain", "ingress", "kubectl", "playground", "scheduler")
 
 
 def main(argv: list[str]) -> int:

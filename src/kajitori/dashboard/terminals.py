@@ -1,7 +1,7 @@
 """A terminal of the page, on the tab's live channel; `web/src/workbench/session.ts` is the other side.
 
 The page sends `{"run", "files", "namespace", "language"}`, `{"enter"}` for standard input, `{"interrupt"}`,
-`{"engine"}` from its interpreter, and `{"answer", "result" | "error"}`. It gets lists of `{"stdout"}`, `{"stderr"}`,
+`{"engine"}` from its interpreter, and `{"reply", "result" | "error"}`. It gets lists of `{"stdout"}`, `{"stderr"}`,
 `{"note"}`, `{"prompt"}`, `{"files"}`, `{"namespace"}`, `{"engine"}`, `{"ask", "name", "params"}` and `{"exit"}`.
 `{"complete"}` in the place of `{"run"}` asks for a `{"completion"}`.
 """
@@ -38,7 +38,7 @@ class Terminal:
         self._keyboard = Keyboard()
         self._command: asyncio.Task[None] | None = None
         self._completing: asyncio.Task[None] | None = None
-        self._answers: dict[int, asyncio.Future[Object]] = {}
+        self._replies: dict[int, asyncio.Future[Object]] = {}
         self._numbers = itertools.count(1)
         self._received = ""
         self._unsent: list[Object] = []
@@ -82,9 +82,9 @@ class Terminal:
             self._keyboard.enter(params.text("enter"))
         elif "interrupt" in message:
             asyncio.get_running_loop().call_soon(self._keyboard.interrupt)  # after a command that has just arrived
-        elif "answer" in message:
-            if (answer := self._answers.get(params.number("answer"))) and not answer.done():
-                answer.set_result(message)
+        elif "reply" in message:
+            if (reply := self._replies.get(params.number("reply"))) and not reply.done():
+                reply.set_result(message)
         elif "complete" in message:
             if self._completing:
                 self._completing.cancel()
@@ -114,12 +114,12 @@ class Terminal:
 
     async def _ask(self, name: str, params: Object) -> Any:
         number = next(self._numbers)
-        self._answers[number] = asyncio.get_running_loop().create_future()
+        self._replies[number] = asyncio.get_running_loop().create_future()
         self._post({"ask": number, "name": name, "params": params})
         try:
-            answer = await self._answers[number]
+            reply = await self._replies[number]
         finally:
-            del self._answers[number]
-        if "error" in answer:
-            raise Failure(f"error: {answer['error']}")
-        return answer.get("result")
+            del self._replies[number]
+        if "error" in reply:
+            raise Failure(f"error: {reply['error']}")
+        return reply.get("result")

@@ -21,6 +21,7 @@ export function toBytes(content: FileContent, options?: Encoding): string {
 }
 
 function resolvePath(base: string, path: string): string {
+  if (!path) return "/dev/null/.empty"; // no file has the empty name
   const parts: string[] = [];
   for (const part of (path.startsWith("/") ? path : `${base}/${path}`).split("/")) {
     if (part === "..") parts.pop();

@@ -112,7 +112,10 @@ export class Rewriter {
     if (node.redirections.length === 0) return this.bare(node, scope);
     const entered = this.sites.length;
     const enter = this.hook({ kind: "enter", redirections: node.redirections });
-    const inner = this.bare({ ...node, redirections: [] }, { loop: entered, function: entered, ...scope });
+    const inner = this.bare(
+      { ...node, redirections: [] },
+      { loop: scope.loop ?? entered, function: scope.function ?? entered },
+    );
     const leave = this.hook({ kind: "leave", entered });
     const guarded = statement(enter, group(this.aside({ kind: "status" }), statement(inner), statement(leave)));
     return group(guarded, statement(this.hook({ kind: "tick" })));
@@ -146,7 +149,11 @@ export class Rewriter {
       }
       case "While":
       case "Until":
-        return { ...node, condition: this.repeated(node.condition, scope), body: this.repeated(node.body, scope) };
+        return {
+          ...node,
+          condition: this.repeated(node.condition, scope),
+          body: this.statements(node.body, { function: scope.function }),
+        };
       case "For":
       case "CStyleFor":
         return { ...this.words({ ...node, body: [] }), body: this.repeated(node.body, scope) };

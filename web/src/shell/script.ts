@@ -8,7 +8,7 @@ import { type Command, type Redirection, type Statement, statement } from "./tre
 type Context = ResolvedCommandContext;
 type SiteOf<Kind> = Extract<Site, { kind: Kind }>;
 
-const TICKS_PER_CALL = 50;
+const TICKS_PER_CALL = 5;
 /** Only `eval` and `source` add sites while a script runs. */
 const SITES_MAX = 100_000;
 const INHERITED = ["errexit", "nounset", "pipefail", "xtrace", "noglob", "allexport"];

@@ -187,7 +187,7 @@ export class Session {
   private receive(message: Message): void {
     const { engine, ask, prompt, exit } = message;
     if (engine) this.interpreter.send(engine);
-    if (ask) void this.answer(message);
+    if (ask) void this.reply(message);
     if (message.completion) this.insertCompletion(message.completion);
     this.show(message);
     if (exit) this.noteLookalike(this.command);
@@ -201,12 +201,12 @@ export class Session {
     commandsEnded.value++;
   }
 
-  private async answer({ ask: answer, name = "", params }: Message): Promise<void> {
+  private async reply({ ask: reply, name = "", params }: Message): Promise<void> {
     const { signal: ended } = this.running.value ?? new AbortController();
     try {
-      this.send({ answer, result: await requests[name]?.(params as never, ended) });
+      this.send({ reply, result: await requests[name]?.(params as never, ended) });
     } catch (error) {
-      this.send({ answer, error: (error as Error).message });
+      this.send({ reply, error: (error as Error).message });
     }
   }
 

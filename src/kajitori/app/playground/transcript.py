@@ -21,7 +21,10 @@ _BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 _UNTIL_IDLE = """async (limit) => {
   const until = Date.now() + limit * 1000;
   const isBusy = () => document.querySelector(".prompt.busy");
-  while (isBusy() && Date.now() < until) await new Promise((resolve) => setTimeout(resolve, 25));
+  while (isBusy() && Date.now() < until) {
+    document.querySelector("dialog[open]")?.close();  // nobody can use an editor or agree to a download
+    await new Promise((resolve) => setTimeout(resolve, 25));
+  }
   return !isBusy();
 }"""
 _TAKE_OUTPUT = """() => [...document.querySelectorAll(".terminal-pane [role=log] pre")].map((each) => {

@@ -17,7 +17,7 @@ SERVER = "10.96.0.10"
 _ALIASES_MAX = 8
 
 
-class Answer(NamedTuple):
+class Records(NamedTuple):
     """`alias` is the target of a CNAME record."""
 
     name: str
@@ -35,12 +35,12 @@ def _endpoints(objects: Objects, service: Object) -> Iterator[tuple[str, str]]:
                     yield endpoint.get("hostname") or address.replace(".", "-"), address
 
 
-def look_up(objects: Objects, name: str, depth: int = 0) -> Answer | None:
+def look_up(objects: Objects, name: str, depth: int = 0) -> Records | None:
     """For a full name in lower case. None is NXDOMAIN."""
     labels = name.removesuffix(f".{CLUSTER_DOMAIN}").split(".") if name.endswith(f".{CLUSTER_DOMAIN}") else []
     match labels:
         case [dashed, _, "pod"] if address_in(dashed.replace("-", ".")):
-            return Answer(name, (dashed.replace("-", "."),))
+            return Records(name, (dashed.replace("-", "."),))
         case [*host, service_name, namespace, "svc"] if service := objects.cached(
             core.SERVICE, service_name, namespace
         ):
@@ -50,11 +50,11 @@ def look_up(objects: Objects, name: str, depth: int = 0) -> Answer | None:
     if spec.get("type") == "ExternalName" and not host:
         alias = spec["externalName"].removesuffix(".")
         behind = look_up(objects, alias, depth + 1) if depth < _ALIASES_MAX else None
-        return Answer(name, behind.addresses if behind else (), alias)
+        return Records(name, behind.addresses if behind else (), alias)
     if not host and spec.get("clusterIP") != "None":
-        return Answer(name, (spec["clusterIP"],))
+        return Records(name, (spec["clusterIP"],))
     addresses = sorted({address for own, address in _endpoints(objects, service) if host in ([], [own])})
-    return Answer(name, tuple(addresses)) if addresses else None
+    return Records(name, tuple(addresses)) if addresses else None
 
 
 def name_of_address(objects: Objects, address: str) -> str:

@@ -1,4 +1,4 @@
-"""What the programs of a container have beyond those of a terminal: an image, limits and ports."""
+"""The machine of a container. Unlike a terminal, it has an image, limits and ports."""
 
 import errno
 from collections.abc import Iterator

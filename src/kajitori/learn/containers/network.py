@@ -28,7 +28,7 @@ _DNS_POD: Object = {
     "spec": {"containers": []},
     "status": {"podIPs": [{"ip": dns.SERVER}]},
 }
-"""What the DNS server is to a NetworkPolicy."""
+"""The pod that stands for the DNS server in NetworkPolicies."""
 
 
 class _CachedView(View):
@@ -136,7 +136,7 @@ class PodNetwork:
         return [word for key, *words in self._lines("/etc/resolv.conf") if key == name for word in words]
 
     @property
-    def name_server(self) -> str:
+    def dns_server(self) -> str:
         return next(iter(self._setting("nameserver")), "127.0.0.1")
 
     @property
@@ -148,12 +148,12 @@ class PodNetwork:
         return self.fabric.router(namespace_of(pod), pod | {"status": {"podIPs": [{"ip": self.address}]}})
 
     async def reaches_dns(self) -> bool:
-        if self.name_server != dns.SERVER:
+        if self.dns_server != dns.SERVER:
             return False
         has_policies = any(self.fabric.objects.cached_list(networking.NETWORK_POLICY, namespace_of(self._pod)))
         return not (has_policies and await self._router().denial(_DNS_POD, dns.SERVER, ("UDP", 53)))
 
-    def search(self, host: str) -> dns.Answer | None:
+    def search(self, host: str) -> dns.Records | None:
         names = [host[:-1]] if host.endswith(".") else [*(f"{host}.{domain}" for domain in self.searches), host]
         return next(filter(None, (dns.look_up(self.fabric.objects, name.lower()) for name in names)), None)
 
@@ -162,11 +162,11 @@ class PodNetwork:
         return host if address_in(host) else next(listed, "")
 
     def address_of(self, host: str) -> str:
-        return self._without_dns(host) or next(iter((self.search(host) or dns.Answer(host)).addresses), "")
+        return self._without_dns(host) or next(iter((self.search(host) or dns.Records(host)).addresses), "")
 
     def is_outside(self, host: str) -> bool:
         """Whether a name that has no address here may have one on the Internet."""
-        name = ((self.search(host) or dns.Answer(host)).alias or host).removesuffix(".")
+        name = ((self.search(host) or dns.Records(host)).alias or host).removesuffix(".")
         last = name.rpartition(".")[2]
         is_inside = last in ("svc", "local") or self.fabric.objects.cached(core.NAMESPACE, last)
         return bool(re.search(r"\.([a-z]{2,3}|info|internal)$", name)) and not is_inside
@@ -174,7 +174,8 @@ class PodNetwork:
     async def send(self, request: Request, count: int = 1) -> Destination:
         host, port = request.url.host, request.url.port
         if not (self._without_dns(host) or await self.reaches_dns()):
-            return Destination([failed(Fault.UNKNOWN_HOST, "the DNS server is not reachable")])
+            notes = [f"DNS servers outside the cluster ({host})"] * (self.dns_server != dns.SERVER)
+            return Destination([failed(Fault.UNKNOWN_HOST, "the DNS server is not reachable")], notes=notes)
         if not (address := self.address_of(host)):
             is_outside = self.is_outside(host)
             return Destination([failed(Fault.UNKNOWN_HOST, "")], notes=[f"the Internet ({host})"] * is_outside)

@@ -10,7 +10,7 @@ from kajitori.api.errors import BadRequest, ServiceUnavailable
 from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, NODE, PERSISTENT_VOLUME
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.machines import SIMULATED
-from kajitori.api.objects.pods import containers_of, node_name
+from kajitori.api.objects.pods import containers_of, is_terminal, node_name
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, WatchEventType
@@ -34,6 +34,7 @@ from kajitori.sim import behaviour
 from kajitori.sim.node import failure_of
 
 _DECISIONS_MAX = 4096
+_NOT_SAVED = "logs are not saved when the page is loaded again"
 _SCRIPTS = (behaviour.RUNS_FOR, application.RESPONSE, application.DEPENDENCY)
 logger = logging.getLogger(__name__)
 
@@ -145,9 +146,10 @@ class ContainerNodes:
         try:
             return self._runtimes[node].running[log_record(worker, name, previous=previous).id]
         except Failure as error:
-            raise BadRequest(error.message) from None
+            is_lost = is_terminal(pod) and not worker.state.sandboxes
+            raise BadRequest(error.message + f"; {_NOT_SAVED}" * is_lost) from None
         except KeyError:
-            raise BadRequest(f'container "{name}" ended before this page was loaded, and logs are not saved') from None
+            raise BadRequest(f'container "{name}" is gone; {_NOT_SAVED}') from None
 
     def running_on(self, node: str) -> Iterator[Container]:
         runtime = self._runtimes.get(node)

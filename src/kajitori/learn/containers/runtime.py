@@ -42,7 +42,7 @@ _MESSAGE_LINES = 80
 
 @dataclass(frozen=True, slots=True)
 class Shared:
-    """What the runtimes of all nodes share."""
+    """The state that the runtimes of all nodes share."""
 
     clock: Clock
     engine: Engine

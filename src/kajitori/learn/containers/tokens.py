@@ -48,7 +48,7 @@ class _Authenticator(ServiceAccountAuthenticator):
 
 
 class ApiListener:
-    """What listens behind the Service `kubernetes`."""
+    """The listener behind the Service `kubernetes`."""
 
     def __init__(self, server: ApiServer, clock: Clock) -> None:
         self._server = server

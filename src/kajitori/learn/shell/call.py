@@ -1,4 +1,4 @@
-"""What a program gets when it runs: its arguments, its streams and its machine."""
+"""One run of a program: its arguments, its streams and its machine."""
 
 import asyncio
 import itertools
@@ -111,7 +111,7 @@ class Process:
     ended_by: int = 0
 
     def signal(self, number: int) -> None:
-        """As in Linux, the first process of a container gets only the signals that it handles."""
+        """The first process of a container gets only the signals that it handles, as in Linux."""
         if number != KILL and number in self.handlers:
             self.handlers[number]()
         elif number == KILL or self.pid != 1:

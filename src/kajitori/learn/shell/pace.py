@@ -21,7 +21,7 @@ class Pace:
         self._began_s = self._stepped_s = clock.monotonic()
         self._steps_awake = 0
         self._spent_us = Counter[int]()
-        """By the second in which it was spent."""
+        """CPU time by the second in which it was spent."""
 
     async def step(self) -> None:
         now_s = self._clock.monotonic()

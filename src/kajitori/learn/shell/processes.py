@@ -13,7 +13,7 @@ from kajitori.learn.shell.call import BrokenPipe, Call, Failure, Process
 from kajitori.learn.shell.filesystem import DIRECTORY, FILE, LINK, Inode, Volume
 
 PROCESSES_MAX = 100
-"""Of one machine. Beyond it, starting one fails."""
+"""The limit for one machine. Beyond it, starting one fails."""
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 STUB = "\x7fsimulated program: "
 """Begins the file of a program, before its name."""
@@ -41,8 +41,8 @@ def find_program(call: Call, name: str) -> str:
     """Its path; empty if there is none."""
     folders = [""] if "/" in name else call.env.get("PATH", PATH).split(":")
     paths = [call.path(posixpath.join(folder, name)) for folder in folders]
-    if call.machine.is_busybox:  # its /usr/bin is not /bin
-        paths.sort(key=lambda path: path.startswith("/usr/bin/"))
+    links = ("/usr/sbin/", "/usr/bin/") if call.machine.is_busybox else ("/usr/sbin/",)
+    paths.sort(key=lambda path: path.startswith(links))  # in a real image, these do not lead to /bin
     return next((path for path in paths if call.machine.files.kind(path) == FILE), "")
 
 

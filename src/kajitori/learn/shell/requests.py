@@ -1,4 +1,4 @@
-"""What curl, wget and other clients share."""
+"""Sends the requests of curl, wget and other clients."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

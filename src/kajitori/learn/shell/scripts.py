@@ -89,7 +89,7 @@ class _Script(Job):
         return re.sub(r"(?m)^\+ /bin/", "+ ", message)
 
     async def _serve(self, request: Object) -> Object:
-        """As in a real shell, a trap waits for the running command."""
+        """A trap waits for the running command, as in a real shell."""
         reply = await super()._serve(request)
         shell = self._shell
         while self._signals:

@@ -88,7 +88,7 @@ def _rewritten_path(request: HttpRequest, ingresses: list[Object]) -> str:
         return ""
     found = regexes.compiled(f"^{path_pattern(rule.path)}$").search(request.path)
     groups = dict(enumerate(found.groups() if found else (), 1))
-    return re.sub(r"\$([1-9])", lambda each: groups.get(int(each[1])) or "", target) or "/"
+    return re.sub(r"\$\{([1-9])\}", lambda each: groups.get(int(each[1])) or "", target) or "/"
 
 
 def _only(response: Response) -> Destination:

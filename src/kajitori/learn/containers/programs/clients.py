@@ -18,7 +18,7 @@ _DNS_TIMEOUT_S = 5
 
 async def _reach_dns(call: Call, host: str, server: str) -> None:
     network = machine_of(call).network
-    if (server := server or network.name_server) != dns.SERVER:
+    if (server := server or network.dns_server) != dns.SERVER:
         call.machine.report_gap(f"the DNS server {server}")
     if server != dns.SERVER or not await network.reaches_dns():
         await call.machine.pace.sleep(_DNS_TIMEOUT_S)
@@ -28,9 +28,9 @@ async def _reach_dns(call: Call, host: str, server: str) -> None:
         call.machine.report_gap(f"the Internet ({host})")
 
 
-def _records(answer: dns.Answer) -> str:
-    alias = f"{answer.name}\tcanonical name = {answer.alias}\n" * bool(answer.alias)
-    return alias + "".join(f"Name:\t{answer.alias or answer.name}\nAddress: {each}\n" for each in answer.addresses)
+def _records(records: dns.Records) -> str:
+    alias = f"{records.name}\tcanonical name = {records.alias}\n" * bool(records.alias)
+    return alias + "".join(f"Name:\t{records.alias or records.name}\nAddress: {each}\n" for each in records.addresses)
 
 
 async def nslookup(call: Call) -> int:
@@ -49,13 +49,13 @@ async def nslookup(call: Call) -> int:
         call.out(f"{'.'.join(reversed(host.split('.')))}.in-addr.arpa\tname = {name}\n\n")
         return 0
     if is_bind:
-        answers = {host: machine.network.search(host)}
+        results = {host: machine.network.search(host)}
     else:  # BusyBox tries the search domains only for a name without a dot, and then all of them
         names = [host] if "." in host else [f"{host}.{domain}" for domain in machine.network.searches]
-        answers = {name: dns.look_up(objects, name.lower().removesuffix(".")) for name in names}
-    for name, answer in answers.items():
-        call.out(f"{_records(answer)}\n" if answer else f"** server can't find {name}: NXDOMAIN\n\n")
-    return int(not all(answers.values()))
+        results = {name: dns.look_up(objects, name.lower().removesuffix(".")) for name in names}
+    for name, records in results.items():
+        call.out(f"{_records(records)}\n" if records else f"** server can't find {name}: NXDOMAIN\n\n")
+    return int(not all(results.values()))
 
 
 def _old_nslookup(call: Call, host: str) -> int:
@@ -65,19 +65,19 @@ def _old_nslookup(call: Call, host: str) -> int:
     if not (first := network.address_of(host)):
         raise Failure(f"nslookup: can't resolve '{host}'")
     call.out(f"Name:      {host}\n")
-    for number, address in enumerate((network.search(host) or dns.Answer(host, (first,))).addresses, 1):
+    for number, address in enumerate((network.search(host) or dns.Records(host, (first,))).addresses, 1):
         call.out(f"Address {number}: {address} {dns.name_of_address(network.fabric.objects, address)}".rstrip() + "\n")
     return 0
 
 
 async def dig(call: Call) -> int:
-    network, flags = machine_of(call).network, {"+short", "+search", "+noall", "+answer", "A", "a"}
+    network, flags = machine_of(call).network, {"+short", "+search", "+noall", "+records", "A", "a"}
     words = [each for each in call.arguments if each not in flags and not each.startswith("@")]
     if len(words) != 1 or words[0].startswith(("+", "-")):
         raise not_simulated(call, f"dig {' '.join(words)}")
     host = words[0].removesuffix(".")
     await _reach_dns(call, host, "".join(each[1:] for each in call.arguments if each.startswith("@")))
-    name, addresses, alias = network.search(host if "+search" in call.arguments else f"{host}.") or dns.Answer(host)
+    name, addresses, alias = network.search(host if "+search" in call.arguments else f"{host}.") or dns.Records(host)
     rows = [(name, "CNAME", f"{alias}.")] * bool(alias) + [(alias or name, "A", each) for each in addresses]
     if not {"+short", "+noall"} & set(call.arguments):
         call.out(f";; ->>HEADER<<- opcode: QUERY, status: {'NOERROR' if rows else 'NXDOMAIN'}\n\n")

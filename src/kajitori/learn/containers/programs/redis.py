@@ -23,7 +23,7 @@ DATA_MAX = 1 << 20
 _DEFAULTS = {"port": "6379", "maxmemory": "0", "maxmemory-policy": "noeviction", "appendonly": "no", "requirepass": ""}
 _FAULTS = {Fault.UNKNOWN_HOST: "Name or service not known", Fault.TIMEOUT: "Connection timed out"}
 Reply = str | int | list[str] | None
-"""As in the protocol, a text begins with + if it is a status, with - if an error, and with $ if a value."""
+"""A text begins with + if it is a status, with - if an error, and with $ if a value."""
 
 
 def _read_settings(call: Call) -> dict[str, str]:
