@@ -8,6 +8,7 @@ NODE_PACKAGES="python3-venv containerd:containerd runc:runc containernetworking-
     openssl:openssl e2fsprogs:resize2fs rootlesskit:rootlesskit slirp4netns:slirp4netns uidmap:newuidmap"
 TEST_PACKAGES="etcd-server:etcd zstd:zstd"
 IMAGE_PACKAGES="buildah:buildah docker-registry:docker-registry"
+SANDBOX_PACKAGES="bubblewrap:bwrap"
 LINT_PACKAGES="shellcheck:shellcheck"
 WEB_PACKAGES="nodejs:node npm:npm"
 BROWSER_PACKAGES="chromium:chromium"

@@ -3,6 +3,7 @@
 import ast
 import json
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -31,7 +32,10 @@ def test_total():
 def test_failing_anyway():
     assert runpy.run_path("{MODULE}")["Cart"]().total(2) == 0
 """
-needs_sandbox = pytest.mark.skipif(not shutil.which("bwrap"), reason="needs bubblewrap")
+needs_sandbox = pytest.mark.skipif(
+    subprocess.getstatusoutput("bwrap --unshare-net --ro-bind / / true")[0] != 0,
+    reason="needs bubblewrap and namespaces",
+)
 
 
 @pytest.fixture
