@@ -15,3 +15,5 @@ class JournalConfig:
     age_s: float = 7 * 24 * 3600.0
     store: str = ""
     """The type of the datastore, if that does not follow from `path`."""
+    has_write_ahead_log: bool = True
+    """Without it, the file alone has every entry, for a host that saves only that file."""

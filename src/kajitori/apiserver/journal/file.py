@@ -109,7 +109,7 @@ class JournalFile:
         try:
             connection.pragma("page_size", _PAGE_BYTES if path else 4096)
             connection.pragma("auto_vacuum", "INCREMENTAL")
-            if path:
+            if path and self._config.has_write_ahead_log:
                 _use_write_ahead_log(connection, min(_LOG_BYTES_MAX, self._config.size_bytes // 32))
             connection.pragma("cache_size", -512)
             # A page that is spilled in the middle of a transaction may be written twice.

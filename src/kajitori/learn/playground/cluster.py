@@ -64,7 +64,7 @@ async def running(
     In virtual time, `journal` must be None, and executors must work inline: that time waits for no thread.
     """
     registry = Registry()
-    config = ApiServerConfig(journal=JournalConfig(journal, JOURNAL_BYTES, store="memory"))
+    config = ApiServerConfig(journal=JournalConfig(journal, JOURNAL_BYTES, store="memory", has_write_ahead_log=False))
     server = ApiServer(storage, registry, clock, config)
     await server.start()
     manager, binder, kubelets = (LocalClient(server, component=n) for n in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR))
