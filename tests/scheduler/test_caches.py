@@ -1,4 +1,4 @@
-"""What the scheduler has cached for one pod is never used for a pod that differs in any field."""
+"""A result that is cached for one pod is never used for a pod that differs in any field."""
 
 import pytest
 

@@ -44,19 +44,20 @@ _STANDARD_NAMES = {
     # Names of libraries and protocols.
     *("ConnectionRefusedError", "ECONNREFUSED", "REFUSED", "AuthorityKeyIdentifier", "certificate_authority"),
     # Released names.
-    *("selector_refusal", "BAD_DAY", "bad_day", "have_bad_day"),
+    *("selector_refusal", "BAD_DAY", "bad_day", "have_bad_day", "refused_by"),
 }
 _STANDARD_IN = {
-    # The sections of a DNS message, and the part of a URL.
-    "answer": r"dns|harness/registry|test_cluster/fault",
-    "authority": r"dns|values/urls|kit/rpc|annotations/values",
+    # The sections of a DNS message, the part of a URL, and released names of the API server.
+    "answer": r"dns|harness/registry|test_cluster/fault|apiserver/server",
+    "authority": r"dns|values/urls|kit/rpc|annotations/values|apiserver/server",
     # The plots of the laboratory; released names of its settings, of scheduler plugins and of controllers.
     "figures": r"lab/|scheduler/scheduler|controllers/context",
     "patience": r"lab/",
     # The method of files.
     "tell": r"termination_message",
     "refusal": r"scheduler|lab/",
-    "refused": r"scheduler/",
+    "refusals": r"scheduler/",
+    "refused": r"scheduler/|test_stable_api",
 }
 """For a word, the paths in which it is the right one."""
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")

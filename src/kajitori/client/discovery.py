@@ -19,7 +19,7 @@ from kajitori.client.wire import WireResponse
 
 @dataclass(frozen=True, slots=True)
 class Discovery:
-    """What a server serves."""
+    """The kinds that a server serves."""
 
     resources: list[Resource] = field(default_factory=list)
     """Each kind in all its versions, the preferred one first."""

@@ -17,7 +17,7 @@ BY_CONTROLLER = "controller uid"
 
 
 class Context:
-    """What a controller works with: the `client`, the `clock`, the random generator `rng`, and informers. Shared by all
+    """The tools of a controller: the `client`, the `clock`, the random generator `rng`, and informers. Shared by all
     controllers of a process, so that each kind is listed, watched and indexed only once."""
 
     def __init__(

@@ -116,7 +116,7 @@ def was_served(service: Object) -> bool:
 
 
 def _choose_reason(service: Object) -> str:
-    """Our addresses are restored once, as after a quick change of the type. Whoever removes them again takes over."""
+    """Our addresses are restored once, as after a quick change of the type. A second removal is a takeover."""
     before: str = (condition_of(service, SERVED) or {}).get("reason", "")
     if load_balancer_addresses(service):
         return before

@@ -107,9 +107,9 @@ class Run:
         self.accesses = set()
         """The service account and the RequestInfo of each request."""
         self.blocked = {}
-        """By controller, the error for all its writes. The scenario then ends BLOCKED_S after the first one."""
+        """The error for all writes of a controller. The scenario then ends BLOCKED_S after the first one."""
         self.bystanders = {}
-        """By uid, as they were after the step that declared them."""
+        """The objects by uid, as they were after the step that declared them."""
         self._scenario = scenario
         self._defaults = defaults
         self._kinds = _served_kinds(built_in(), tuple(scenario.get("discovery", ())))

@@ -119,7 +119,7 @@ def _plan(options: CreateOptions) -> tuple[str, Plan]:
 
 
 def _claim(name: str, layout: Layout) -> None:
-    """Of two commands at once, only one creates the directory."""
+    """Only one of two concurrent commands creates the directory."""
     reset_umask()
     try:
         layout.root.mkdir(mode=0o700, parents=True)
@@ -138,7 +138,7 @@ def _write_files(plan: Plan) -> None:
 
 
 def delete_cluster(name: str, kubeconfig: str) -> None:
-    """As in kind, a cluster that does not exist is no error."""
+    """A cluster that does not exist is no error, as in kind."""
     from kajitori.app.commands.kubeconfig_merge import remove_context
 
     if layout := find_cluster(name):

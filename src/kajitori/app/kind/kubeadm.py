@@ -37,7 +37,7 @@ _PKI = Path("/etc/kubernetes/pki")
 
 
 def read_kubeadm_patches(plan: Plan, top: Section) -> None:
-    """As in kubeadm, the first node's documents configure the cluster, and the other nodes only join."""
+    """The first node's documents configure the cluster, and the other nodes only join."""
     first, *others = (patched_documents(plan, top, node.section) for node in plan.nodes)
     _read_cluster(plan, first["ClusterConfiguration"])
     _read_proxy(plan, first["KubeProxyConfiguration"])

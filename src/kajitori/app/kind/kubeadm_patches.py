@@ -31,7 +31,7 @@ _ARGUMENTS = ("extraArgs", "kubeletExtraArgs")
 
 
 def patched_documents(plan: Plan, *sections: Section) -> dict[str, Section]:
-    """By kind, with the patches of each section in turn. Raises BadConfiguration."""
+    """The documents by kind, with the patches of each section in turn. Raises BadConfiguration."""
     documents = {kind: empty for kind, (_, empty) in _KINDS.items()}
     for section in sections:
         for patch in _merge_patches(section):

@@ -17,7 +17,7 @@ _CREATING = ("up", "restore")
 
 @dataclass(slots=True)
 class Selection:
-    """What a command and its parent were given: `kajitori node --name A add` means `node add --name A`."""
+    """The options of a command and its parent: `kajitori node --name A add` means `node add --name A`."""
 
     name_option: str | None = None
     data_dir_option: Path | None = None

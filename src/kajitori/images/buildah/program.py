@@ -174,7 +174,7 @@ def _python_pattern(pattern: str) -> str:
 
 
 def _capabilities() -> list[str]:
-    """As far as this process may have them. In a user namespace, it may have all."""
+    """Those that this process may have. In a user namespace, it may have all."""
     bounding = int(Path("/proc/self/status").read_text().partition("CapBnd:")[2].split()[0], 16)
     return [f"--cap-add={name}" for name, bit in _DOCKER_CAPABILITIES.items() if os.geteuid() or bounding >> bit & 1]
 

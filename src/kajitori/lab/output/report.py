@@ -131,7 +131,7 @@ def _definition_list(entries: dict[str, str]) -> str:
 
 
 def _format_value(value: object) -> str:
-    """As in an experiment file. Functions and plugins appear by name, because their addresses differ between runs."""
+    """The value as in an experiment file. Functions and plugins appear by name, without their address."""
     if isinstance(value, Mapping):
         return "{" + ", ".join(f"{name}: {_format_value(each)}" for name, each in value.items()) + "}"
     if isinstance(value, list | tuple | range):

@@ -29,7 +29,7 @@ IGNORED = tuple(
     }.items()
     for field in fields
 )
-"""What the cluster allocates or counts, and therefore depends on the order of events."""
+"""Values that the cluster allocates or counts, which depend on the order of events."""
 
 
 class Activity:

@@ -47,7 +47,7 @@ class RunOptions:
 
 @dataclass(frozen=True, slots=True)
 class Template:
-    """What the clusters of all runs have in common."""
+    """The settings that the clusters of all runs share."""
 
     keys: Keys
     operator: Pair

@@ -57,7 +57,7 @@ def _translate_glob(pattern: str) -> str:
 
 
 class ExpectedState:
-    """The objects of two runs without faults. What differs between those two is not compared."""
+    """The objects of two runs without faults. Differences between those two are not compared."""
 
     def __init__(self, first: Sequence[Object], second: Sequence[Object], ignore: Sequence[IgnoreRule] = ()) -> None:
         self._ignore = ignore
