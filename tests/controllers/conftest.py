@@ -2,7 +2,7 @@
 
 import asyncio
 import copy
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any
 
 import orjson
@@ -351,6 +351,8 @@ class Loops:
             finally:
                 task.cancel()
                 await asyncio.gather(task, return_exceptions=True)
+            events = (obj for (plural, _, _), obj in self.api.objects.items() if plural.startswith("events"))
+            assert {each.get("type") for each in events if "reason" in each} <= {"Normal", "Warning"}
             return manager
 
         return asyncio.run(main())
@@ -395,3 +397,11 @@ class Loops:
 @pytest.fixture
 def loops() -> Loops:
     return Loops()
+
+
+@pytest.fixture(autouse=True)
+def no_hidden_mistakes(caplog: pytest.LogCaptureFixture) -> Iterator[None]:
+    """A controller logs an exception and retries, so a test could pass in spite of it."""
+    yield
+    errors = [record.exc_info[1] for record in caplog.get_records("call") if record.exc_info]
+    assert not [error for error in errors if isinstance(error, LookupError | TypeError | AttributeError | NameError)]

@@ -82,7 +82,7 @@ def test_returned_delay_requeues_the_key(loops: Any) -> None:
     [
         (Conflict("changed"), None),
         (ServiceUnavailable("no quorum"), logging.WARNING),
-        (KeyError("spec"), logging.ERROR),
+        (RuntimeError("a defect"), logging.ERROR),
     ],
 )
 def test_failures_back_off_and_are_logged_by_kind(

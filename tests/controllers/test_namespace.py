@@ -92,6 +92,7 @@ def test_a_namespace_begins_with_its_service_account_and_root_certificate(loops:
         put_namespace(loops)
         await loops.settle()
         assert loops.api.one(CONFIG_MAP, "kube-root-ca.crt", "team")["data"] == {"ca.crt": "PEM"}
+        assert not [call for call in loops.api.calls if call[0] == "update"]
         loops.api.edit(CONFIG_MAP, "kube-root-ca.crt", lambda c: c.update(data={}), "team")
         loops.api.remove(SERVICE_ACCOUNT, "default", "team")
         await loops.settle()

@@ -1,9 +1,13 @@
 """Which member of etcd gets a call. The members are servers that respond with their own address."""
 
+from unittest.mock import Mock
+
 import grpc
 import pytest
 from google.protobuf.empty_pb2 import Empty
 
+from kajitori.kit.clock import VirtualClock
+from kajitori.storage.etcd_calls import FILES_CHECK_S, Calls
 from kajitori.storage.etcd_channel import EtcdAddress, Members
 
 pytestmark = pytest.mark.anyio
@@ -43,3 +47,14 @@ def test_chosen_member_stays_until_it_leaves():
     assert (members.all, members.chosen, members.at_home) == (("a", "c", "d"), "c", False)
     members.know(["d"])
     assert (members.all, members.chosen, members.at_home) == (("a", "d"), "a", True)
+
+
+async def test_certificates_are_checked_once_in_each_period():
+    clock = VirtualClock()
+    calls = Calls(EtcdAddress(("a",)), clock)
+    calls.members.renewed = Mock(return_value=())
+    for _ in range(3):
+        await clock.advance(FILES_CHECK_S)
+        calls._renew()
+        calls._renew()
+    assert calls.members.renewed.call_count == 3

@@ -10,6 +10,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import EtcdAddress
+from kajitori.storage.etcd_writes import Writes
 from kajitori.storage.interface import ABSENT, Conflict, Delete, OutcomeUnknown, Put, TooLarge
 
 pytestmark = pytest.mark.slow
@@ -110,3 +111,17 @@ def test_a_value_that_is_too_large_is_rejected_at_once(etcd: Any, connected: Any
         await store.close()
 
     asyncio.run(main())
+
+
+@pytest.mark.anyio
+async def test_deletion_from_a_full_etcd_keeps_its_precondition(etcd, connected, monkeypatch):
+    store = await connected(etcd.address)
+    try:
+        stale, newest = [await store.commit(Put("/a", value)) for value in (b"1", b"2")]
+        monkeypatch.setattr(Writes, "write", lambda writes, *arguments, **_: writes._delete_when_full(*arguments[:3]))
+        with pytest.raises(Conflict):
+            await store.commit(Delete("/a"), stale)
+        await store.commit(Delete("/a"), newest)
+        assert await store.read("/a") is None
+    finally:
+        await store.close()

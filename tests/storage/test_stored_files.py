@@ -1,6 +1,7 @@
 """What a start, a backup and a restore read from the files of a closed store."""
 
 from contextlib import closing
+from unittest.mock import Mock
 
 import apsw
 import pytest
@@ -9,7 +10,9 @@ from kajitori.storage.copying import verify_records
 from kajitori.storage.interface import Put
 from kajitori.storage.revision_mark import advance_mark, read_mark, write_mark
 from kajitori.storage.sqlite import SqliteStorage
+from kajitori.storage.sqlite_compaction import Compaction
 from kajitori.storage.sqlite_file import skip_revisions, stored_revision
+from kajitori.storage.sqlite_writer import Writer
 
 pytestmark = pytest.mark.anyio
 
@@ -54,3 +57,22 @@ def test_mark_replaces_a_missing_or_damaged_one(tmp_path):
     assert read_mark(mark) is None
     write_mark(mark, 7)
     assert read_mark(mark) == 7
+
+
+async def test_compaction_is_due_at_the_start_and_a_failed_step_is_rolled_back(path):
+    with closing(apsw.Connection(str(path))) as connection:
+        compaction = Compaction(connection, 1)
+        assert compaction.pending
+        compaction.forget(stored_revision(path))
+        connection.execute("CREATE TRIGGER broken BEFORE INSERT ON meta BEGIN SELECT RAISE(ABORT, 'no space'); END")
+        with pytest.raises(apsw.Error, match="no space"):
+            compaction.step()
+        assert compaction.pending and not connection.in_transaction
+
+
+async def test_failed_compaction_is_not_retried_before_the_next_write(path, monkeypatch):
+    monkeypatch.setattr(Compaction, "step", Mock(side_effect=apsw.FullError()))
+    with closing(apsw.Connection(str(path))) as connection:
+        writer = Writer(path, connection, Mock(), 1)
+        writer._compact_step(0, quiet=True)
+    assert writer._compaction_failed

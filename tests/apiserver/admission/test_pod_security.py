@@ -264,3 +264,15 @@ def test_invalid_label_is_rejected_only_if_it_is_new() -> None:
     update(core.NAMESPACE, wrong, wrong)
     with pytest.raises(Invalid, match='Namespace "default" is invalid'):
         update(core.NAMESPACE, wrong, ENFORCING)
+
+
+def test_no_version_reports_a_violation_twice() -> None:
+    spec = GOOD | {"securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "Unconfined"}}}
+    assert {len(violations(RESTRICTED, {}, spec, minor)) for minor in range(19, 38)} == {1}
+
+
+def test_audit_level_only_annotates() -> None:
+    defaults = {"pod-security.kubernetes.io/audit": "restricted"}
+    request = update(core.POD, {"metadata": {}, "spec": {"containers": [{"name": "c"}]}}, None, defaults=defaults)
+    assert request.annotations["pod-security.kubernetes.io/audit-violations"].startswith("would violate")
+    assert request.warnings == []

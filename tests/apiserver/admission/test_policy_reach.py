@@ -72,3 +72,13 @@ async def test_policy_holds_in_its_namespace_while_it_exists(tmp_path, name):
             await cluster.ask("root", "DELETE", f"{path}/p")
             assert await list_affected() == []
             await cluster.make(path, {"metadata": {"name": "p"}, "spec": spec})
+
+
+async def test_failed_mutation_is_rejected_and_counted(tmp_path):
+    broken = MARKING | {"jsonPatch": {"expression": "[JSONPatch{op: 'remove', path: '/spec/hostname'}]"}}
+    async with world(tmp_path) as cluster:
+        for path, spec in build_policy("mutating", {"mutations": [broken]}):
+            await cluster.make(path, {"metadata": {"name": "p"}, "spec": spec})
+        await cluster.clock.settle()
+        assert (await cluster.ask("root", "POST", f"{TEAM}/pods", {"metadata": {"name": "q"}, **POD})).status >= 400
+        assert b'error_type="invalid_error"' in (await cluster.ask("root", "GET", "/metrics")).body

@@ -83,3 +83,8 @@ def test_invalid_patch_in_a_review(patch: bytes, why: str) -> None:
         patch_of(response, "v1")
     assert str(caught.value) == f"received undecodable patch in webhook response: {why}"
     assert patch_of({"patch": base64.b64encode(b"null").decode(), "patchType": "JSONPatch"}, "v1") == []
+
+
+def test_kind_of_another_type_is_named() -> None:
+    with pytest.raises(Unreadable, match=r"unmarshal number into Go struct field \.kind"):
+        read_review(b'{"kind": 1}', "v1")

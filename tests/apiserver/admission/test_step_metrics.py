@@ -9,6 +9,7 @@ from kajitori.api.kinds import core
 from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.plugin import Chain, Plugin
 from kajitori.apiserver.admission.pod_security import PodSecurity
+from kajitori.apiserver.admission.step_metrics import StepMetrics
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
@@ -135,3 +136,8 @@ def test_cached_create_is_counted_without_rerunning_admission() -> None:
     asyncio.run(chain.repeat(write()))
     found = shown(metrics)
     assert [found[f"{STEP}_count{{{labels(kind)}}}"] for kind in ("admit", "validate")] == [1, 1]
+
+
+def test_plugins_are_timed_again_after_a_pause() -> None:
+    step = StepMetrics(lambda: 0.0, str).step("admit", "CREATE")
+    assert [step.timer(began_s) is not None for began_s in (5.0, 5.01, 5.03)] == [True, False, True]

@@ -263,3 +263,16 @@ def test_configuration_error_has_its_position(tmp_path: Path, before: str, after
         structured(tmp_path, STRUCTURED.replace(before, after, 1))
     assert str(caught.value).startswith(f"{tmp_path}/authentication.yaml: {place}")
     assert "\n" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("wrong", "message"),
+    [
+        ({"issuer_url": "http://a.test"}, "must begin with https://"),
+        ({"client_id": ""}, "requires --oidc-client-id"),
+        ({"algorithms": ("HS256",)}, "RS256, RS384"),
+    ],
+)
+def test_unsafe_flags_are_rejected(wrong: dict[str, Any], message: str) -> None:
+    with pytest.raises(BadConfiguration, match=message):
+        issuer_of_flags(OidcFlags(**{"issuer_url": "https://a.test", "client_id": "c"} | wrong))

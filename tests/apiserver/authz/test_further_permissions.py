@@ -121,6 +121,7 @@ CASES = {
         [rule("delete", "", "pods", "x")],
         "team",
     ),
+    "keep a blocked owner": (OWNERS(own("v1", "Node"), own("v0", "Node")), [rule("delete", "", "pods", "x")], "team"),
     "block an owner": (OWNERS(own("batch/v1", "Job"), None), [rule("update", "batch", "jobs/finalizers", "o")], "team"),
     "block a node": (
         OWNERS(own("v1", "Node"), own("v1", "Node", False)),

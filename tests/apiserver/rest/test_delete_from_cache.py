@@ -216,3 +216,12 @@ def test_delete_collection_works_with_a_stale_cache(with_shared_store):
         assert b"deletionTimestamp" in (await storage.read(KEY)).value
 
     with_shared_store(scenario)
+
+
+def test_update_of_a_version_that_the_cache_lacks_is_no_conflict(with_shared_store):
+    async def scenario(plane, storage, metadata):
+        storage.hold()
+        newest = metadata | {"resourceVersion": str(await storage.elsewhere(labels={"new": "1"}))}
+        assert (await plane.client.update(CONFIG_MAP, {"metadata": newest, "data": {"a": "b"}}))["data"] == {"a": "b"}
+
+    with_shared_store(scenario)

@@ -222,3 +222,16 @@ async def test_no_collection_of_the_cluster_is_served_inside_a_namespace(cluster
             for method in () if resource["namespaced"] else ("GET", "POST"):
                 path = f"{root}/namespaces/{OWN}/{resource['name'].replace('/', '/node-1/')}"
                 assert (await cluster.ask("user", method, path, {})).status in (403, 404, 405), path
+
+
+async def test_watch_of_metadata_shows_no_content(cluster):
+    request = cluster.request("user", "GET", f"{core.SECRET.path(OWN)}?watch=true", b"")
+    request.headers["accept"] = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
+    source = (await cluster.server._pipeline(request)).source
+    source.start(sink := Received())
+    await cluster.ask("root", "PATCH", core.SECRET.path(OWN, "s"), {"stringData": {"a": "b"}}, patch=True)
+    await cluster.clock.advance(0.1)
+    source.stop()
+    assert [set(orjson.loads(line)["object"]) for line in sink.text.splitlines()] == [
+        {"apiVersion", "kind", "metadata"}
+    ] * 2

@@ -57,7 +57,7 @@ def test_apply_requires_a_field_manager_before_other_errors():
 @pytest.mark.parametrize(
     ("body", "why"),
     [
-        (b'{"kind":"Pod"}', 'no kind "Pod" is registered for version "meta.k8s.io/v1" in scheme '),
+        (b'{"kind":"Pod"}', 'no kind "Pod" is registered for version "meta.k8s.io/v1" in scheme "k8s.io/'),
         (b'{"kind":"Pod","apiVersion":"policy/v1"}', 'no kind "Pod" is registered for version "policy/v1" in scheme '),
         (b'{"kind":"Status","apiVersion":"zz/v1"}', "converting (v1.Status) to (v1.DeleteOptions): unknown conversion"),
         (b'{"kind":"Table"}', "converting (v1.Table) to (v1.DeleteOptions): unknown conversion"),

@@ -10,6 +10,7 @@ from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.rest import reading
+from kajitori.apiserver.rest.continuation import Position, encode_token
 from kajitori.apiserver.server import ApiServer
 from kajitori.testing.cluster import ControlPlane
 
@@ -52,3 +53,12 @@ async def test_server_without_the_history_serves_the_same_pages(monkeypatch):
         finally:
             await later.stop()
     assert from_store.called and len(expected[0][0]["items"]) == 5
+
+
+@pytest.mark.anyio
+async def test_token_of_a_future_revision_is_a_timeout():
+    async with ControlPlane() as plane:
+        status, _, body = await plane.client.raw(
+            "GET", f"{CONFIG_MAP.path()}?continue={encode_token(Position(999, 'a'))}"
+        )
+    assert status == 504 and b"Too large resource version" in body

@@ -7,9 +7,10 @@ from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
 from kajitori.api.kinds.core import NAMESPACE, PERSISTENT_VOLUME, POD
+from kajitori.api.kinds.networking import INGRESS
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.apiserver.rest.scopes import scope_of
+from kajitori.apiserver.rest.scopes import prepare_for_update, scope_of
 
 
 def test_approval_changes_conditions_and_metadata_and_nothing_else() -> None:
@@ -105,3 +106,14 @@ def test_crd_status_endpoint_writes_and_owns_metadata(
         }
 
     in_cluster(scenario)
+
+
+def test_first_change_of_an_object_without_a_generation_makes_it_1():
+    new, old = (
+        {
+            "metadata": {"name": "a", "namespace": "team", "uid": "u", "resourceVersion": "1"},
+            "spec": {"ingressClassName": name},
+        }
+        for name in "ab"
+    )
+    assert prepare_for_update(INGRESS, new, old, "", "")["metadata"]["generation"] == 1

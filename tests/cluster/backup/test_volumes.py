@@ -8,6 +8,7 @@ import pytest
 
 from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
 from kajitori.cluster.backup import volumes
+from kajitori.cluster.backup.restore import _moves_whole
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.durability import open_directory
 from kajitori.kit.errors import CommandError
@@ -58,3 +59,7 @@ def test_link_in_an_earlier_backup_does_not_replace_a_volume(tmp_path):
         for name in ("pv", "pv2"):
             archive.add(tmp_path / "link", name)
     assert [path.name for path in volumes.unpack_volumes(Layout(tmp_path), tmp_path / "packed")] == ["pv2"]
+
+
+def test_restore_plans_no_move_of_a_file_that_the_backup_lacks(tmp_path):
+    assert _moves_whole(tmp_path / "missing", tmp_path / "target") == []

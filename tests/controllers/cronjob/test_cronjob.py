@@ -270,3 +270,8 @@ def test_impossible_schedule_is_reported() -> None:
     reported = "invalid schedule: 59 23 31 2 * : time difference between two schedules is less than 1 second"
     assert decision.events == [("Warning", "InvalidSchedule", reported)]
     assert (decision.start_s, decision.again_s) == (None, None)
+
+
+@pytest.mark.parametrize(("now", "warnings"), [("11:40", 0), ("11:41", 1)])
+def test_more_than_100_missed_times_cause_a_warning(now: str, warnings: int) -> None:
+    assert len(decide(make_cronjob("* * * * *"), f"2026-03-01 {now}").events) == warnings

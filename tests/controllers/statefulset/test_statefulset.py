@@ -7,7 +7,7 @@ from kajitori.api.kinds.apps import CONTROLLER_REVISION, STATEFUL_SET
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.controllers.statefulset.controller import StatefulSetController
 from kajitori.controllers.statefulset.identity import claim_owners, make_pod, ordinal_of
-from kajitori.controllers.statefulset.plan import Create, Delete, Revisions, plan
+from kajitori.controllers.statefulset.plan import Create, Delete, Revisions, _place, plan
 from kajitori.upstream.features import Features, using
 
 REVISIONS = Revisions("db-old", "db-new")
@@ -312,3 +312,8 @@ def test_a_pod_waits_until_its_predecessors_claim_is_collected(loops: Any) -> No
         assert len(loops.api.all(POD)) == len(loops.api.all(PERSISTENT_VOLUME_CLAIM)) == 1
 
     loops.run([StatefulSetController], scenario)
+
+
+def test_pod_without_an_ordinal_hides_no_other() -> None:
+    stray, own = ({"metadata": {"name": name}} for name in ("db-copy", "db-0"))
+    assert _place({"metadata": {"name": "db"}, "spec": {"replicas": 1}}, [stray, own]) == ({0: own}, [])

@@ -563,3 +563,7 @@ def test_reserved_volume_keeps_its_data_when_the_claim_binds_another(loops: Any)
         assert not loops.api.all(POD)
 
     loops.run([VolumeController], scenario)
+
+
+def test_rejected_field_of_a_claim_is_named_by_its_path() -> None:
+    assert unsupported({"spec": {"selector": {"matchLabels": {"a": "b"}}}}).lower().startswith("claim.spec.selector")

@@ -88,6 +88,7 @@ def test_the_files_have_the_issued_certificate_and_its_key(key_type, version):
             await begin(node)
             request = await node.decide()
             assert request["spec"]["unverifiedUserAnnotations"] == {"example.com/a": "b"}
+            assert bool(request["spec"].get("stubPKCS10Request")) == (version == "1.36")
             files = await node.files()
             assert files["both"] == files["key"] + files["chain"] and node.woken
             key = load_pem_private_key(files["key"], None, unsafe_skip_rsa_key_validation=True)

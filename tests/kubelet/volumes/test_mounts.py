@@ -2,7 +2,7 @@
 
 import os
 from pathlib import Path
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -121,3 +121,11 @@ def test_fs_group_may_skip_a_volume_whose_root_is_right(tmp_path, on_mismatch_on
     (tmp_path / "file").touch(0o400)
     own_by_group(tmp_path, GROUP, on_mismatch_only=on_mismatch_only)
     assert get_mode(tmp_path / "file") == mode
+
+
+@pytest.mark.parametrize("name", ["file", "missing"])
+async def test_host_path_without_a_type_is_created_only_if_it_is_missing(tmp_path, name):
+    (tmp_path / "file").touch()
+    plugin = in_tree.HostPathPlugin(Path, lambda: Mock(**{"prepare.return_value": tmp_path / name}))
+    placement = await plugin.set_up(build_use(tmp_path, {"path": f"/{name}"}))
+    assert placement.path.is_dir() == (name == "missing")

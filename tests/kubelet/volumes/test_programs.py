@@ -1,5 +1,7 @@
 """The programs that mount, format, expand and copy volumes. Stand-ins replace them, so this needs no root."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
@@ -211,3 +213,9 @@ async def test_volume_is_copied_only_while_it_is_frozen(tmp_path):
             pytest.raises(OSError, match="cannot freeze the volume: broken"),
         ):
             await enter(tree_copy.frozen(tmp_path / "v"))
+
+
+async def test_write_that_did_not_reach_the_disk_fails_the_copy(tmp_path, monkeypatch):
+    monkeypatch.setattr(tree_copy, "sync_file_system", Mock(side_effect=OSError(5, "lost")))
+    with pytest.raises(OSError, match=r"did not reach the disk \(lost\)"):
+        await enter(tree_copy.flushed(tmp_path))
