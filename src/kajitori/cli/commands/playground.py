@@ -35,11 +35,12 @@ _EXAMPLES = (
     help="Give each learner the text files of a directory.",
 )
 @click.option("--images", type=_FILE, metavar="FILE", help="Add the images that a YAML file describes.")
+@click.option("--transcript", type=_FILE, metavar="FILE", help="Type the lines of a file, and print the output.")
 @click.option(
-    "--transcript",
-    type=(click.Path(exists=True, file_okay=False, path_type=Path), _FILE),
-    metavar="SITE FILE",
-    help="Type the lines of a file into an exported site, and print what its terminal shows.",
+    "--site",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    metavar="DIRECTORY",
+    help="The exported site for --transcript.",
 )
 def playground(
     *,
@@ -49,19 +50,22 @@ def playground(
     lessons: tuple[Path, ...],
     images: Path | None,
     home: Path | None,
-    transcript: tuple[Path, Path] | None,
+    transcript: Path | None,
+    site: Path | None,
 ) -> None:
     """Run a cluster and its lessons in a browser tab.
 
     The API server, the controllers, the scheduler and three simulated nodes run inside the tab, so a learner needs only
     the link. Building the site needs Node.js; the first build also downloads Pyodide with npm and two wheels with pip.
     """
-    if transcript:
+    if transcript or site:
+        if not (transcript and site):
+            raise click.UsageError("--transcript and --site go together: write the site with --export first")
         if directory or port is not None or no_browser or lessons or images:
-            raise click.UsageError("--transcript takes no other option: export the site first")
+            raise click.UsageError("--transcript takes only --site: export the site first")
         from kajitori.app.playground.transcript import transcribe
 
-        for text in transcribe(*transcript):
+        for text in transcribe(site, transcript):
             click.echo(text, nl=False)
     elif directory is None:
         from kajitori.app.playground.serving import serve
