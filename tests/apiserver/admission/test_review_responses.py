@@ -86,5 +86,5 @@ def test_invalid_patch_in_a_review(patch: bytes, why: str) -> None:
 
 
 def test_kind_of_another_type_is_named() -> None:
-    with pytest.raises(Unreadable, match=r"unmarshal number into Go struct field \.kind"):
-        read_review(b'{"kind": 1}', "v1")
+    with pytest.raises(Unreadable, match=r"unmarshal array into Go struct field \.kind"):
+        read_review(b'{"kind": []}', "v1")
