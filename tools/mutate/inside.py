@@ -19,7 +19,7 @@ _OPTIONS = ("--assert=plain", *(f"-p{name}" for name in _PLUGINS))
 class Recorder:
     """A pytest plugin that gives each test its own coverage context, and times those that pass."""
 
-    def __init__(self, switch_context: Callable[[str], None]) -> None:
+    def __init__(self, switch_context: Callable[[str], object]) -> None:
         self._switch_context = switch_context
         self._unusable: set[str] = set()
         self.seconds: dict[str, float] = {}
