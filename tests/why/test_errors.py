@@ -47,6 +47,14 @@ LINES = {
     "index": '[error] 96#96: *1 directory index of "/srv/data/" is forbidden',
     "runtime": "java.lang.UnsupportedClassVersionError: A has been compiled by a more recent version",
     "not_initialized": 'postgres: could not access the server configuration file "/srv/postgresql.conf"',
+    "cloud_role": "Not authorized to perform sts:AssumeRoleWithWebIdentity",
+    "cloud_identity": "Unable to locate credentials",
+    "cpu": "CPU does not support x86-64-v3",
+    "processes": "OutOfMemoryError: unable to create native thread",
+    "xtables": "Another app is currently holding the xtables lock",
+    "migration": "Could not acquire change log lock",
+    "peers": "MasterNotDiscoveredException",
+    "api_server": "Get https://10.43.0.1:443/version: i/o timeout",
     "connection": "dial tcp 203.0.113.7:5432: i/o timeout",
 }
 

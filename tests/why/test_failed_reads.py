@@ -2,16 +2,18 @@
 
 import asyncio
 
-from kajitori.api.errors import Forbidden, InternalError, TooManyRequests
+from kajitori.api.errors import Forbidden, InternalError, NotFound, TooManyRequests
 from kajitori.client.interface import Disconnected
 from kajitori.why.questions import Question, respond
 from kajitori.why.view import View
 from tests.support.why import in_cluster
-from tests.why.catalogue.manifests import WEB, service
+from tests.why.catalogue.manifests import WEB, app, service
 
 
 class Flaky:
     """Fails the lists of one kind, or the logs."""
+
+    log_code = 500
 
     def __init__(self, client, failing="", error=None):
         self.get, self._client, self._failing, self._error = client.get, client, failing, error
@@ -29,7 +31,7 @@ class Flaky:
 
     async def raw(self, method, path, *arguments, **options):
         if self._failing == "log" and "/log?" in path:
-            return 500, {}, b"no route to the kubelet"
+            return self.log_code, {}, b"no route to the kubelet"
         return await self._client.raw(method, path, *arguments, **options)
 
 
@@ -51,3 +53,35 @@ async def test_any_failed_read_makes_the_result_unknown(cluster):
             assert " read: " in str(response.document() if words else response.document()["notes"])
     assert (await ask(Flaky(cluster.client, "nodes", Forbidden("no")))).exit_code("unknown") == 0
     assert (await ask(Flaky(cluster.client, "pods", Forbidden("no")))).exit_code("broken") == 1
+
+
+@in_cluster
+async def test_the_errors_of_a_proxy_are_failed_reads(cluster):
+    await cluster.apply([WEB])
+    await cluster.advance(5)
+    for name in ("pods", "nodes", "deployments", "log"):
+        client = Flaky(cluster.client, name, NotFound("no route"))
+        client.log_code = 408
+        assert (await respond(Question(), View(client, cluster.clock), "default")).exit_code("never") == 3, name
+
+
+@in_cluster
+async def test_a_connection_between_pods_is_unknown_after_a_failed_read(cluster):
+    await cluster.apply([app(name=name, kind="Pod") for name in "ab"])
+    await cluster.advance(5)
+    view = View(cluster.client, cluster.clock)
+    question = Question(words=["pod/a"], to="b:8080")
+    assert (await respond(question, view, "default")).result.ok
+    view.record_failure("policies could not be read")
+    assert (await respond(question, view, "default")).result.state == "unknown"
+
+
+@in_cluster
+async def test_a_lost_connection_to_a_container_is_a_failed_read(cluster):
+    def upgrade(*_arguments):
+        raise Disconnected("reset")
+
+    await cluster.apply([WEB, service()])
+    await cluster.advance(5)
+    response = await respond(Question(words=["svc/web"]), View(cluster.client, cluster.clock, upgrade), "default")
+    assert (response.exit_code("never"), response.result.state) == (3, "unknown")

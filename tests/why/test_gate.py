@@ -11,6 +11,8 @@ from kajitori.why.access import explain_request
 from kajitori.why.facts.managers import manager_of
 from kajitori.why.facts.names import is_typo
 from kajitori.why.facts.rbac import Request
+from kajitori.why.gate.bystanders import judge_deletion
+from kajitori.why.gate.fields import judge_fields
 from kajitori.why.gate.review import Proposal, review_fix
 from kajitori.why.gate.risks import Risk
 from kajitori.why.masking import Mask
@@ -181,3 +183,27 @@ def test_a_sibling_is_no_typing_error():
 
 def test_each_risk_has_a_japanese_text():
     assert [each for each in Risk if translate_sentence(each, "ja") == each] == []
+
+
+@pytest.mark.parametrize(
+    ("mount", "mode", "risk"),
+    [
+        ("subPath: admin", 0o400, Risk.PROTECTION),
+        ("", 0o400, Risk.PROTECTION),
+        ("subPath: raeder", 0o755, Risk.PROTECTION),
+        ("subPath: reader", 0o500, None),
+    ],
+)
+def test_a_command_opens_no_more_of_a_secret(mount, mode, risk):
+    def version(mount, mode):
+        volumes = f"volumes: [{{name: v, secret: {{secretName: keys, defaultMode: {mode}}}}}]"
+        return app(f"volumeMounts: [{{name: v, mountPath: /key, {mount}}}]", volumes)
+
+    assert set(judge_fields(version("subPath: raeder", 0o400), version(mount, mode)).values()) == {risk}
+
+
+@pytest.mark.parametrize("source", ["emptyDir", "ephemeral"])
+def test_a_pod_is_not_deleted_with_its_files(source):
+    pod = app(pod=f"volumes: [{{name: v, {source}: {{}}}}]", kind="Pod")
+    assert judge_deletion(pod | {"status": {"phase": "Running"}}) is Risk.DATA
+    assert judge_deletion(pod | {"status": {"phase": "Pending"}}) is None

@@ -1,11 +1,16 @@
 """Credentials are hidden, and the errors around them stay readable."""
 
+import base64
 import json
 
 import pytest
 
-from kajitori.why.masking import Mask, hide_credentials
+from kajitori.app.commands.why import ask_dump
+from kajitori.kit.errors import CommandError
+from kajitori.why.manifests import explain_manifests
+from kajitori.why.masking import Mask, decode_secret, hide_credentials
 from kajitori.why.objects import explain_object
+from kajitori.why.questions import Question
 from kajitori.why.scan import scan
 from kajitori.why.traffic import follow_url
 from kajitori.why.view import View
@@ -29,6 +34,27 @@ app --db-password X --verbose
 mysql -h db -pX shop
 redis-cli -h cache -a X ping
 curl -u shop:X http://api
+<password>X</password>
+{"password" : "X"}
+password:    X
+password   = X
+password=b'X'
+dbPass=X
+PGPASS=X
+STRIPE_KEY=X
+DB_PASSWORD_2=X
+REDIS_AUTH=X
+GET /maps?key=X
+{"auth":"X"}
+{"name":"DB_PASSWORD","value":"X"}
+EnvVar{Name:DB_PASSWORD,Value:X,ValueFrom:nil}
+Command '['app', '--password', 'X']' failed
+{"Authorization": "X"}
+JSESSIONID=X
+jdbc:oracle:thin:shop/X@db:1521
+sshpass -p X ssh db
+docker login -u shop -p X
+mongosh -u shop -p X
 >>> 'requirepass X'"""
 KEPT = """\
 failed to fetch anonymous token: unexpected status: 401
@@ -37,6 +63,10 @@ open /var/run/secrets/kubernetes.io/serviceaccount/token: no such file
 secret "database" not found
 couldn't find key password in Secret default/database
 invalid bearer token
+error syncing key=default/web
+TLS_KEY=/certs/tls.key
+DB_PASSWORD_FILE=/run/db
+bypass=cache
 psql postgres://shop:$(PASSWORD)@db
 pull https://registry.test:5000/web@sha256:12ab
 automountServiceAccountToken: false"""
@@ -82,3 +112,31 @@ async def test_no_result_has_a_value_that_the_pod_knows(cluster):
     ):
         text = json.dumps((await ask(View(cluster.client, cluster.clock))).document())
         assert "error: bad <redacted>" in text and "Planted" not in text
+
+
+@pytest.mark.parametrize(
+    ("key", "text", "is_hidden"),
+    [
+        ("PASSPORT", "Planted12345", True),
+        ("a.json", '{"stripe": "Planted12345"}', True),
+        (".env", "A=1\nSTRIPE=Planted12345", True),
+        (".env", "A=1\nDB_HOST=Planted12345", False),
+        ("PGHOST", "Planted12345", False),
+    ],
+)
+def test_a_value_within_a_secret_is_hidden_unless_it_is_an_address(key, text, is_hidden):
+    mask = Mask(decode_secret({"data": {key: base64.b64encode(text.encode()).decode()}}))
+    assert mask.finds_credential("bad Planted12345") == is_hidden
+
+
+@in_cluster
+async def test_the_rejection_of_a_manifest_has_none_of_its_credentials(cluster):
+    manifest = app("env: [{name: TOKEN, value: Planted1}], imagePullPolicy: Planted1")
+    (found,) = await explain_manifests(cluster.client, [manifest], "default")
+    assert "<redacted>" in found.causes[0].message and "Planted" not in json.dumps(found.document())
+
+
+def test_an_error_of_the_command_is_masked(tmp_path):
+    (tmp_path / "a.json").write_text(json.dumps(service()))
+    with pytest.raises(CommandError, match="token=<redacted>"):
+        ask_dump(tmp_path, Question(words=["token=Planted/web"]))

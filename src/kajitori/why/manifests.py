@@ -16,6 +16,7 @@ from kajitori.why.admission import QuotaBudget, rejection_cause
 from kajitori.why.explanation import Cause, Explanation, WhyError
 from kajitori.why.facts.scheduling import decision_causes
 from kajitori.why.kinds import CHILDREN
+from kajitori.why.masking import Mask
 from kajitori.why.reader import Reader, without_scheduler
 
 _DRY_RUN = "?dryRun=All&fieldValidation=Strict"
@@ -86,7 +87,8 @@ async def _admit(resource: Resource, obj: Object, bundled: Bundled, reader: Read
         if _is_unauthorized(error) or (error.status_code >= 500 and "webhook" not in error.message):
             raise
         result.summary = "would be rejected"
-        result.causes.append(rejection_cause(error.status_reason, error.message))
+        message = Mask().with_values_of(obj).hide(error.message)
+        result.causes.append(rejection_cause(error.status_reason, message))
         return _Workload(result)
     pod["metadata"] = {"name": result.name, "namespace": result.namespace, "labels": pod["metadata"].get("labels")}
     pod["spec"] |= priority

@@ -16,11 +16,14 @@ _SHORTEST, _UNMISTAKABLE, _CUT_OFF = 4, 12, 16
 
 _NAME = (
     r"(?:pass(?:word|wd|phrase)|(?<![a-z])pass|requirepass|masterauth|(?<=[_;])pwd?|secret|token|credentials?|signature"
-    r"|(?<![a-z])sig|cookie|(?:api|access|secret|private|account|license|encryption|signing|master|app)[_-]?key(?:_base)?)"
+    r"|(?<![a-z])sig|cookie|(?:api|access|secret|private|account|license|encryption|signing|master|app)[_-]?key(?:_base)?"
+    r"|(?:db|pg|ssh|store|key)pass|(?-i:(?<=[a-z])Pass|_KEY|_AUTH|_SALT)|(?<=[?&])key|sess(?:ion)?id)(?:_?\d)?"
 )
 _SENSITIVE_NAME = re.compile(rf"(?i){_NAME}(?:\]\.value)?$")
-_ADDRESS_KEY = re.compile(r"(?i)(?:host|hostname|port|namespace)$")
-_VALUE = r"""(?:\\?["'])?(?P<value>(?<=")[^"\n]*[^"\n\\]|(?<=')[^'\n]+|[^\s"'\\{\[][^\s"']*)"""
+_ADDRESS_KEY = re.compile(r"(?i)(?:host|hostname|(?<!pass)(?<!sup)(?<!ex)port|namespace)$")
+_SETTING = re.compile(r"""(?m)(?<![\w.-])([\w.-]+)["']? ?[=:] ?["']?((?=[a-zA-Z_-]*\d)[\w+=-]{12,})(?:["']|$)""")
+"""A setting in a file, with a value that looks generated."""
+_VALUE = r"""(?:[b\\]?["'])?(?P<value>(?<=")[^"\n]*[^"\n\\]|(?<=')[^'\n]+|[^\s"'\\{\[][^\s"']*)"""
 _FORMS = [
     re.compile(each)
     for each in (
@@ -34,18 +37,28 @@ _FORMS = [
         r"\b[Bb]earer (?![a-z]+\b(?![.-]\w))(?P<value>[\w.~+/=-]{8,})",
         r"(?<![\w-])(?P<value>eyJ[\w-]{8,}\.[\w.-]{8,}|A[KS]IA[A-Z0-9]{16}|AIza[\w-]{35})",
         r"(?<![\w-])(?P<value>(?:gh[pousr]_|github_pat_|glpat-|xox[abprs]-|[sr]k_(?:live|test)_|sk-|hvs\.)[\w-]{16,})",
+        r"(?<![\w-])(?P<value>(?:npm|hf|whsec)_[A-Za-z0-9]{30,}|(?:SG\.|ya29\.|dckr_pat_)[\w.-]{20,})",
         r"(?P<value>LS0tLS1CRUdJTi[\w+/=]+)",  # PEM in base64
-        r"hooks\.slack\.com/services/(?P<value>[\w/]+)",
-        rf"""(?i)(?<!/){_NAME}(?:\\?["'])? ?=>? ?{_VALUE}""",
+        r"(?:hooks\.slack\.com/services/|discord\.com/api/webhooks/|/bot\d+:)(?P<value>[\w/-]+)",
+        r"jdbc:oracle:\w+:\w+/(?P<value>\S{1,200})@",
+        rf"(?i)<[\w-]{{0,30}}{_NAME}>(?P<value>[^<\n]+)</",
+        rf"(?i){_NAME},Value:(?P<value>[^,\s]+)",  # a variable, as Go prints it
+        rf"""(?i){_NAME}\\?["'], ?\\?["']?value\\?["']?: ?(?=\\?["']){_VALUE}""",
+        rf"""(?i)--[\w-]{{0,30}}{_NAME}["'], ?(?=["'][^-]){_VALUE}""",
+        rf"""(?i)["']auth(?:orization)?\\?["']: ?(?=\\?["']){_VALUE}""",
+        rf"\b(?:sshpass|(?:docker|podman|registry) login|mongo(?:sh|dump|restore)) (?:.{{0,200}}? )??-p {_VALUE}",
+        rf"""(?i)(?<!/){_NAME}(?:\\?["'])? {{0,40}}=>? ?{_VALUE}""",
         # In an error such as "cannot get token: connection refused", a sentence follows.
-        rf"""(?i)(?<!/){_NAME}(?::|(?<=\w)\\?["']:(?= ?\\?["'])) ?(?![a-z]+:? [a-z"/]|\d{{3}} ){_VALUE}""",
+        rf"""(?i)(?<!/){_NAME}(?::|(?<=\w)\\?["'] ?:(?= ?\\?["'])) *(?![a-z]+:? [a-z"/]|\d{{3}} ){_VALUE}""",
         rf"(?i)(?:--[\w-]{{0,30}}{_NAME}|requirepass|masterauth) (?!-|is |must ){_VALUE}",
         rf"""(?i)(?:password|identified by) (?=["']){_VALUE}""",
         rf"\b(?:(?:mysql|mariadb)\w{{0,9}} (?:.{{0,200}}? )?-p|redis-cli (?:.{{0,200}}? )?-a ){_VALUE}",
         rf"""(?: -u| --user)[ =]["']?[\w.@-]{{1,100}}:{_VALUE}""",
     )
 ]
-_NO_CREDENTIAL = re.compile(r"(?i:true|false|yes|no|null|none)\W*|\$[({]?[A-Z_][A-Z0-9_]*[)}]?;?|<?redacted.*")
+_NO_CREDENTIAL = re.compile(
+    r"(?i:true|false|yes|no|null|none)\W*|\$[({]?[A-Z_][A-Z0-9_]*[)}]?;?|<?redacted.*|/[\w/.-]+\.(?:key|pem|json)\W*"
+)
 
 
 class Mask:
@@ -106,6 +119,7 @@ def decode_secret(secret: Object) -> Iterator[str]:
             if not _ADDRESS_KEY.search(key):
                 text = base64.b64decode(encoded).decode(errors="replace").strip()
                 yield from (encoded, *_encode(text), *find_credentials(text, key))
+                yield from (value for name, value in _SETTING.findall(text) if not _ADDRESS_KEY.search(name))
                 yield from (line for line in map(str.strip, text.splitlines()) if len(line) >= _UNMISTAKABLE)
 
 

@@ -35,7 +35,7 @@ async def follow_connection(
     is_service = target[0] in ("svc", "service", "services") and not await _exists(view, core.POD, *target)
     namespace = source[0] if is_service else target[0]
     if not is_service and await _exists(view, core.POD, namespace, target[1]):
-        return await explain_connection(view.client, source, target, port, protocol, view)
+        return await _with_causes(await explain_connection(view.client, source, target, port, protocol, view), view)
     name, other, *_ = *target[1].split("."), ""
     try:
         service = await view.get(core.SERVICE, name, other or namespace)

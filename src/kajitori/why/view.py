@@ -23,6 +23,7 @@ from kajitori.why.reader import Reader, describe_denial, last_seen
 T = TypeVar("T")
 _SLOW_READS_S = 60.0
 """After this time, nothing with an allowance is read any more."""
+_ALWAYS_SERVED = ("v1", "apps/v1")
 _OWNERS_MAX = 4
 _AT_ONCE = 8
 """The most reads that are in flight."""
@@ -234,7 +235,9 @@ class View:
     async def _list(self, resource: Resource, namespace: str, labels: str = "", fields: str = "") -> list[Object]:
         try:
             return await list_all(self.client, resource, namespace, label_selector=labels, field_selector=fields)
-        except (NotFound, MethodNotAllowed):
+        except (NotFound, MethodNotAllowed) as error:
+            if resource.api_version in _ALWAYS_SERVED and "list" in resource.verbs:  # a proxy has responded
+                raise self._unreadable(resource, "list", error) from None
             return []
         except (StatusError, Disconnected) as error:
             raise self._unreadable(resource, "list", error) from None

@@ -68,7 +68,7 @@ def ask_dump(path: Path, question: Question) -> Response:
     except NotInDump as error:
         raise CommandError(f"{path} does not cover this kind in this namespace: check -n") from error
     except (CloneError, WhyError, StatusError) as error:
-        raise CommandError(str(error)) from error
+        raise CommandError(hide_credentials(str(error))) from error
     if not isinstance(response.result, list):
         counts = f"objects: {len(dump.objects)}, logs: {len(dump.logs)}, skipped: {len(dump.skipped)}"
         response.result.notes.insert(0, f"the dump was examined as of {timestamp(view.now_s)} ({counts})")
@@ -168,6 +168,6 @@ def _connected(options: WhyOptions, question: Callable[[UserTransport, str], Awa
     except Unauthorized as error:
         raise CommandError(f"{access.server} rejected the kubeconfig's credentials: renew them") from error
     except (WhyError, StatusError) as error:
-        raise CommandError(str(error)) from error
+        raise CommandError(hide_credentials(str(error))) from error
     except Disconnected as error:
         raise CommandError(f"{error}: check that the cluster is running (`kajitori status`)") from error

@@ -87,7 +87,9 @@ async def find(pod: Object, view: View) -> Findings:
 
 def _case(container: Container, code: int, failure: Failure) -> str:
     is_defined = failure.variable and any(each["name"] == failure.variable for each in container.spec.get("env") or ())
-    if failure.known and not is_defined and code not in (126, 127, 132, 139):
+    # The loader exits with 127 for any reason, and .NET with 139 after any exception.
+    explains_code = failure.known in ("cpu", "runtime") or failure.line.startswith("Unhandled exception")
+    if failure.known and not is_defined and (explains_code or code not in (126, 127, 132, 139)):
         return failure.known
     return _CODES.get(code) or ("logged" if failure.line else "silent")
 

@@ -21,6 +21,10 @@ _OTHERS = (
     "ImageInspectError",
 )
 _FORMAT = re.compile("(?i)exec format error")
+_OF_THE_RUNTIME = {
+    "architecture": _FORMAT.pattern,
+    "runtime": r"error running (\w+ )?hook|unable to apply cgroup",
+}
 
 
 @check(
@@ -56,6 +60,12 @@ _FORMAT = re.compile("(?i)exec format error")
     hook=Text(
         "PostStartHookError", _CANNOT + "is killed because its postStart hook fails", "correct or remove the hook"
     ),
+    runtime=Text(
+        "StartError",
+        _CANNOT + "fails in the node's container runtime: {error}",
+        "repair the runtime, or its hook such as a GPU toolkit, on the node",
+        "node",
+    ),
     other=Text(
         "",
         "container {container}: {error}",
@@ -81,9 +91,13 @@ async def find(pod: Object, view: View) -> Findings:
                 commands = await each.edit(view, lambda spec: spec.update(command=["sh", "-c", *spec["command"]]))
                 yield Finding("one_word", about, [each.exit_evidence(ended)], commands)
             else:
-                case = "architecture" if _FORMAT.search(error) else "command"
+                case = _classify_error(error) or "command"
                 yield Finding(
                     case, about | {"code": ended.get("exitCode"), "error": error}, [each.exit_evidence(ended)]
                 )
         elif reason in _OTHERS:
-            yield Finding("other", about | {"error": message or reason}, reason=reason)
+            yield Finding(_classify_error(message) or "other", about | {"error": message or reason}, reason=reason)
+
+
+def _classify_error(error: str) -> str:
+    return next((case for case, words in _OF_THE_RUNTIME.items() if re.search(words, error)), "")

@@ -3,6 +3,7 @@
 import base64
 import re
 from contextlib import suppress
+from fnmatch import fnmatchcase
 
 import orjson
 
@@ -27,6 +28,7 @@ _ERRORS = {
     "unauthorized": "(?i)unauthorized|access denied|authoriz|403 Forbidden|no basic auth",
     "not_found": "not found|manifest unknown",
     "unreachable": "dial tcp|no such host|timeout|connection refused|unreachable",
+    "stalled": "context canceled|unexpected EOF",
 }
 _FAILED = "container {container}: {image} cannot be pulled"
 
@@ -95,6 +97,11 @@ _FAILED = "container {container}: {image} cannot be pulled"
         "",
         _FAILED + ": the node cannot reach the registry",
         "correct the registry's name or the node's DNS and proxy, or load the image with `kajitori image load`",
+    ),
+    stalled=Text(
+        "",
+        _FAILED + ": the download stalls or is cut off",
+        "check the node's connection to the registry, or raise the runtime's timeout for pulls",
     ),
     other=Text(
         "",
@@ -167,7 +174,7 @@ async def _credentials(pod: Object, registry: str, view: View) -> tuple[str, Obj
     used = [each.get("name") for each in pod["spec"].get("imagePullSecrets") or ()]
     secrets = await view.some(core.SECRET, namespace_of(pod), fields="type=kubernetes.io/dockerconfigjson")
     registries = {name_of(each): _registries(each) for each in secrets}
-    fitting = [name for name, hosts in registries.items() if any(registry.endswith(e.lstrip("*")) for e in hosts)]
+    fitting = [name for name, hosts in registries.items() if any(fnmatchcase(registry, e) for e in hosts)]
     if name := next((each for each in fitting if each in used), ""):
         return "secret_rejected", {"secret": name}, []
     if fitting:

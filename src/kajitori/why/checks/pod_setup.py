@@ -20,18 +20,27 @@ _EVENTS = {
 }
 _ENDS = {"Evicted": "evicted", "DeadlineExceeded": "deadline", "UnexpectedAdmissionError": "device"}
 _ENDS |= {"SysctlForbidden": "sysctl"}
-_ERRORS = {
+_VOLUME_ERRORS = {
     "multi_attach": "Multi-Attach",
     "host_path": "hostPath type check failed",
     "driver": "not found in the list of registered CSI drivers|does not contain driver",
     "bundle": "ClusterTrustBundle",
     "certificate": "credential bundle is not issued|PodCertificateRequest",
     "remote": r"mount\.(nfs|cifs)|bad option",
+    "stuck": "operation with the given Volume.* already exists",
+    "busy": "(?i)resource busy|mount point busy|apparently in use",
+    "tool": "executable file not found",
+    "attach": "(?s)rpc error(?!.*(not exist|not found))",
+}
+_SANDBOX_ERRORS = {
     "cgroup": "(?i)cgroup",
     "runtime": "no runtime for|RuntimeHandler",
     "addresses": "no IP addresses available|failed to (allocate|assign) .{0,20}(IP|address)",
-    "plugin": "cni plugin not initialized|NetworkPluginNotReady|no CNI configuration",
+    "plugin_token": r"(\(add\)|network for).*Unauthorized",
+    "plugin_agent": r"(\(add\)|network for).*(no such file|127\.0\.0\.1:\d+: connect)",
+    "plugin": r"failed \(add\)|cni plugin not initialized|NetworkPluginNotReady|no CNI configuration",
 }
+_ERRORS = {"mount": _VOLUME_ERRORS, "attach": _VOLUME_ERRORS, "sandbox": _SANDBOX_ERRORS}
 
 
 @check(
@@ -82,6 +91,23 @@ _ERRORS = {
     ),
     addresses=Text("", "{error}", "run fewer pods on the node, or enlarge its range of pod addresses", "network"),
     plugin=Text("", "{error}", "install or repair the network plugin on the node", "network"),
+    stuck=Text(
+        "",
+        "{error}",
+        "an earlier call of the CSI driver hangs: check that the node reaches the storage, and read the driver's log",
+        "volume",
+    ),
+    busy=Text("", "{error}", "release the device on the node: an earlier mount or multipathd may hold it", "volume"),
+    tool=Text("", "{error}", "install the programs that format and mount this volume on the node", "volume"),
+    plugin_token=Text(
+        "", "{error}", "restart the network plugin's pod on the node to renew its token, and check the clock", "network"
+    ),
+    plugin_agent=Text(
+        "",
+        "{error}",
+        "start the network plugin's pod on the node, or remove a former plugin's file from /etc/cni/net.d",
+        "network",
+    ),
     sysctl=Text("", "{error}", "remove that sysctl, or add it to the kubelet's allowedUnsafeSysctls", "config"),
     evicted=Text("", "{error}", "raise the request or limit that the message names, or free that resource on the node"),
     deadline=Text("", "{error}", "raise spec.activeDeadlineSeconds", "workload"),
@@ -104,7 +130,8 @@ async def find(pod: Object, view: View) -> Findings:
             for reason, event in {each.get("reason", ""): each for each in reversed(await view.warnings(pod))}.items():
                 if reason in _EVENTS:
                     error = event.get("message") or reason
-                    case = next((name for name, words in _ERRORS.items() if re.search(words, error)), _EVENTS[reason])
+                    known = _ERRORS.get(_EVENTS[reason], {})
+                    case = next((name for name, words in known.items() if re.search(words, error)), _EVENTS[reason])
                     yield Finding(case, {"error": error}, reason=reason)
     elif (pending := condition_of(pod, "PodResizePending")) and pending.get("status") == "True":
         yield Finding(

@@ -83,7 +83,7 @@ async def find(pod: Object, view: View) -> Findings:
         if not (failing := await each.failing_probe(view)):
             continue
         failure = await failure_of(each, view)
-        is_waiting = bool(failure and failure.known == "connection")
+        is_waiting = bool(failure and failure.known in ("connection", "api_server"))
         probe = _Probe(each, *failing, is_killing=bool(await each.killing_probe(view)), is_waiting=is_waiting)
         found = await _check_form(probe, view) or await _check_port(probe, view) or await _read_error(probe, view)
         about = {

@@ -19,7 +19,11 @@ from kajitori.why.repairs import Command, patch, restart
 from kajitori.why.view import Unreadable, View
 
 _ADDRESSES_MAX, _TEXT_MAX, _FILE_MAX = 20, 4000, 64 << 10
-_HOST = r"(?P<host>[a-z][a-z0-9_-]{0,62}(?:\.[a-z0-9-]{1,63}){0,6})\.?(?::(?P<port>\d{1,5}))?(?![\w$({@.:-])"
+_HOST = (
+    r"(?P<host>[a-z][a-z0-9_-]{0,62}(?:\.[a-z0-9-]{1,63}){0,6})"
+    r"(?!\.(?:\\?['\"]|[<%])\w)"  # the name goes on with quotes or a placeholder
+    r"\.?(?::(?P<port>\d{1,5}))?(?![\w$({@.:-])"
+)
 _URL = re.compile(rf"\b(?P<scheme>[a-z][a-z0-9+]{{1,20}})://(?:[^@/\s]{{0,200}}@)?{_HOST}")
 _NOT_HOSTS = ("file", "unix", "s3", "s3a", "gs", "sqlite", "secret", "vault")
 _VARIABLE = re.compile(r"(HOST(NAME)?|ADDR(ESS)?|ENDPOINT|SERVERS?|BROKERS?|BACKEND|UPSTREAM|UR[LI])$", re.IGNORECASE)

@@ -71,6 +71,11 @@ KNOWN_ERRORS = {
         "its web root has no index file",
         "put the files there; a volume at that path hides those of the image",
     ),
+    "cpu": KnownError(
+        r"(?i)CPU does not support|requires a CPU with|unsupported system page size",
+        "it was built for another CPU than the node's",
+        "use a build for this CPU, or give the node's virtual machine the CPU type of its host",
+    ),
     "runtime": KnownError(
         r"UnsupportedClassVersionError|GLIBC\w*_[\d.]+' not found|NODE_MODULE_VERSION",
         "it was built for another version of its runtime",
@@ -80,6 +85,17 @@ KNOWN_ERRORS = {
         r"could not access the server configuration file",
         "its data directory is not initialized, or is elsewhere",
         "check PGDATA, and use args instead of a command that replaces the image's entrypoint",
+    ),
+    "cloud_role": KnownError(
+        r"(?i)not authorized to perform:? sts:AssumeRole|InvalidIdentityToken|AADSTS70021",
+        "its cloud role does not trust its identity",
+        "name the cluster's OIDC issuer, the namespace and the ServiceAccount in the role's trust policy",
+    ),
+    "cloud_identity": KnownError(
+        r"(?i)NoCredentialProviders|unable to locate credentials|no EC2 IMDS role|DefaultCredentialsError"
+        r"|could not (find|load the) default credentials|DefaultAzureCredential:? failed",
+        "it finds no cloud credentials",
+        "give its ServiceAccount a workload identity, and use a version whose SDK supports that",
     ),
     "credentials": KnownError(
         r"(?i)authentication failed|access denied for user|WRONGPASS|NOAUTH|401 Unauthorized|ACCESS_REFUSED"
@@ -132,9 +148,19 @@ KNOWN_ERRORS = {
         "set {variable} in the container's env",
     ),
     "disk": KnownError(
-        r"(?i)no space left on device|ENOSPC|disk quota exceeded",
+        r"(?i)no space left on device|ENOSPC(?!.*watchers)|disk quota exceeded",
         "a volume or the node's disk is full",
         "enlarge the volume, or delete data",
+    ),
+    "processes": KnownError(
+        r"(?i)(fork|pthread_create).{0,80}resource temporarily|(to|'t) (create|start) (new |native |OS ){1,2}thread",
+        "it cannot start another process or thread",
+        "stop the leak of processes, or raise podPidsLimit or the node's limit",
+    ),
+    "xtables": KnownError(
+        r"holding the xtables lock|iptables: Resource temporarily",
+        "another program changes iptables at the same time",
+        "mount the node's /run/xtables.lock, and run iptables with --wait",
     ),
     "heap": KnownError(
         r"OutOfMemoryError|heap out of memory|\bMemoryError|(?i:cannot allocate memory)",
@@ -142,7 +168,7 @@ KNOWN_ERRORS = {
         "raise the runtime's heap size, and the memory limit with it",
     ),
     "open_files": KnownError(
-        r"(?i)too many open files|EMFILE",
+        r"(?i)too many open files|EMFILE|number of (inotify|file watchers)",
         "it has too many open files or watches",
         "stop the leak of files or connections, or raise the node's limits for open files and inotify",
     ),
@@ -150,6 +176,11 @@ KNOWN_ERRORS = {
         r"(?i)too many (connections|clients)|remaining connection slots|max number of clients",
         "a server has no free connection",
         "reduce the replicas or their connection pools, or raise the server's limit",
+    ),
+    "migration": KnownError(
+        r"(?i)dirty database version|(detected|found|contains a) failed migration|acquire change ?log lock",
+        "an earlier migration of its database did not finish",
+        "back up the database, and complete or revert that migration; if a probe ended it, add a startupProbe",
     ),
     "schema": KnownError(
         r"(?i)(database|relation|table|column|role) \S{1,100} (does not|doesn't) exist|unknown database|no such table",
@@ -230,9 +261,19 @@ KNOWN_ERRORS = {
         r"(?i)unknown directive|yaml: (line|unmarshal)|YAMLException|yaml\.\w+\.\w+Error|JSONDecodeError|in JSON at"
         r"|(pars(e|ing)|invalid|bad|syntax error in).{0,20} config|\[emerg\].{0,80}(unexpected|invalid|not allowed)"
         r"|config file error|invalid value for parameter|unrecognized configuration|configuration file .{1,200} errors"
-        r"|could not load \S+\.conf|\[emerg\].{0,80}(duplicate|unknown)",
+        r"|could not load \S+\.conf|\[emerg\].{0,80}(duplicate|unknown)|loading config.{0,200}pars(e|ing)",
         "it cannot parse its configuration",
         "correct that place in the file or its ConfigMap, and restart the pod",
+    ),
+    "peers": KnownError(
+        r"(?i)waiting for mnesia tables|timeout_waiting_for_tables|master.?not.?discovered",
+        "it waits for other members of its cluster",
+        "start all members; a StatefulSet needs podManagementPolicy: Parallel for that",
+    ),
+    "api_server": KnownError(
+        r"https://(?!127\.)[\d.]{5,11}\.1:443/(api|version).{0,300}(i/o timeout|no route to host)",
+        "it cannot reach the Service of the API server",
+        "check egress policies, and the node's firewall, kube-proxy and network plugin",
     ),
     "connection": KnownError(
         r"(?i)connection (refused|reset|timed out)|ECONN(REFUSED|RESET)|ETIMEDOUT|i/o timeout|download timed out"

@@ -29,6 +29,7 @@ _CONSEQUENCE = re.compile(
     r"(?i)shutting down( due to|: master)|aborting( startup|$)|worker failed to boot|app failed to load"
     r"|(exited|failed) with (exit )?code \d+\.?$"
     r"|could not create the java virtual machine|a fatal exception has occurred|error loading the DB"
+    r"|^log: exiting because of error"
 )
 """The lines that a program logs as it exits, after the cause."""
 _HEADING = re.compile(r":$|CONFIG FILE ERROR|validation errors? for|FAILED TO START|during initialization of")

@@ -45,15 +45,17 @@ async def log_of(container: Container, view: View) -> Log:
         try:
             code, headers, body = await within(view.clock, TIMEOUT_S, view.client.raw("GET", path))
         except (TimeoutError, Disconnected) as error:
-            raise await _report_failure(container.pod, str(error) or "timed out", view) from None
-        if code >= 500 or code in (401, 429):
-            raise await _report_failure(container.pod, error_of(WireResponse(code, headers, body)).message, view)
+            raise await report_failure("logs", container.pod, str(error) or "timed out", view) from None
+        if code not in (200, 204, 400, 403, 404):
+            raise await report_failure("logs", container.pod, error_of(WireResponse(code, headers, body)).message, view)
         if code == 403:
             raise Unreadable("logs were not read: this needs the permission to get pods/log")
         if code != 200:
             if not is_troubled:  # the pod may have gone since
                 return Log(source)
             raise Unreadable(f"the {source} was not read: {error_of(WireResponse(code, headers, body)).message}")
+        if body.startswith(b"unable to retrieve container logs for "):  # the kubelet's own words
+            raise Unreadable(f"the {source} was not read: the node no longer has it")
         lines = _COLORS.sub("", body.decode(errors="replace")).splitlines()[-count:]
         return Log(source, [line[:_LINE_MAX].rstrip() for line in lines if line.strip()])
 
@@ -64,9 +66,9 @@ async def log_of(container: Container, view: View) -> Log:
         return Log(source)
 
 
-async def _report_failure(pod: Object, reason: str, view: View) -> Unreadable:
+async def report_failure(what: str, pod: Object, reason: str, view: View) -> Unreadable:
     """A node that is down is a finding, and no failure of the examination."""
-    message = f"logs on {node_name(pod)} were not read: {reason}"
+    message = f"{what} on {node_name(pod)} were not read: {reason}"
     with suppress(Unreadable):
         if not condition_is(await view.get(core.NODE, node_name(pod)) or {}, "Ready"):
             return Unreadable(message)

@@ -5,7 +5,7 @@ import re
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
-from kajitori.api.errors import Forbidden, StatusError
+from kajitori.api.errors import Forbidden, StatusError, TooManyRequests
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.client.interface import Disconnected
@@ -13,7 +13,7 @@ from kajitori.kit.clock import within
 from kajitori.why.exec_stream import output_of
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.logs import TIMEOUT_S
+from kajitori.why.facts.logs import TIMEOUT_S, report_failure
 from kajitori.why.view import Unreadable, View
 
 _PODS_MAX = 50
@@ -64,8 +64,8 @@ async def sockets_of(pod: Object, view: View) -> Sockets | None:
             output = await within(view.clock, TIMEOUT_S, output_of(upgrade, path))
         except Forbidden:
             raise Unreadable("listening ports were not read: this needs the permission to use pods/exec") from None
-        except (Disconnected, TimeoutError) as error:
-            raise Unreadable(f"the listening ports of {name_of(pod)} were not read: {error}") from None
+        except (Disconnected, TimeoutError, TooManyRequests) as error:
+            raise await report_failure("listening ports", pod, str(error) or "timed out", view) from None
         except StatusError:  # simulated nodes run no commands
             return None
         return parse_sockets(output.decode(errors="replace"), name_of(pod))

@@ -59,7 +59,8 @@ async def judge_creation(obj: Object, subject: Object | None, denied: Request | 
 def judge_deletion(obj: Object) -> Risk | None:
     """Only what serves nobody and holds nothing may be deleted or recreated."""
     if is_a(obj, core.POD):
-        has_files = phase(obj) != "Pending" and any("emptyDir" in each for each in obj["spec"].get("volumes") or ())
+        volumes = obj["spec"].get("volumes") or ()
+        has_files = phase(obj) != "Pending" and any(each.keys() & {"emptyDir", "ephemeral"} for each in volumes)
         is_idle = not is_ready(obj) and not has_files
     elif is_a(obj, batch.JOB):
         is_idle = not status_of(obj).get("succeeded") and not status_of(obj).get("ready")

@@ -80,8 +80,19 @@ def _allow_harmless_mounts(change: FieldChange) -> Risk | None:
     """A container gets no new access to a Secret, a claim or the node."""
     volumes = template_of(change.before)["spec"].get("volumes") or ()
     guarded = {each["name"] for each in volumes if not each.keys() & {"emptyDir", "configMap"}}
-    old, new = ({(e["name"], bool(e.get("readOnly"))) for e in each or ()} for each in (change.old, change.new))
-    return Risk.PROTECTION if any(name in guarded for name, _ in new - old) else None
+    mounts = (each for each in change.new or () if each["name"] in guarded)
+    return None if all(any(_covers_mount(old, new) for old in change.old or ()) for new in mounts) else Risk.PROTECTION
+
+
+def _covers_mount(old: Object, new: Object) -> bool:
+    fields = ("name", "readOnly", "subPathExpr", "mountPropagation")
+    has_files = not old.get("subPath") or is_typo(old["subPath"], new.get("subPath") or "")
+    return has_files and all((old.get(each) or None) == (new.get(each) or None) for each in fields)
+
+
+def _allow_same_readers(change: FieldChange) -> Risk | None:
+    old, new = (0o644 if each is None else each for each in (change.old, change.new))
+    return Risk.PROTECTION if new & ~old & 0o044 else None
 
 
 def _allow_ingress_class(change: FieldChange) -> Risk | None:
@@ -109,7 +120,8 @@ _OF_WORKLOADS: Mapping[str, Rule] = {
     _SECURITY + "seccompProfile": _allow_values({"type": "RuntimeDefault"}),
     _SECURITY + "capabilities": _allow_values({"drop": ["ALL"]}),
     _VOLUME + r"(name|emptyDir)": _allow_addition,
-    _VOLUME + r"(configMap|secret)\.defaultMode": _allow,
+    _VOLUME + r"configMap\.defaultMode": _allow,
+    _VOLUME + r"secret\.defaultMode": _allow_same_readers,
     _VOLUME + r".+\.(name|secretName|claimName|key)": _allow_typo,
     _POD + r"imagePullSecrets\[\d+\]\.name": _allow_addition,
     _POD + "(priorityClassName|runtimeClassName|schedulerName)": _allow_typo,

@@ -1,0 +1,69 @@
+"""Errors of nodes and runtimes, and exits whose code or last line misleads. The causes are model-labelled."""
+
+import base64
+import json
+
+import pytest
+
+from tests.why.catalogue.manifests import doc
+from tests.why.snapshots import ask, event, pod
+
+
+def waiting(reason, message="", container=""):
+    found = pod("web", container, exit_code=1)
+    state = {"waiting": {"reason": reason, "message": message}}
+    found["status"] |= {"phase": "Pending", "containerStatuses": [{"name": "app", "state": state}]}
+    return found
+
+
+def find_cases(*objects):
+    return [each.case for each in ask(objects, "pod/web").result.root_causes()]
+
+
+@pytest.mark.parametrize(
+    ("reason", "message", "case"),
+    [
+        ("FailedMount", "an operation with the given Volume ID 1 already exists", "stuck"),
+        ("FailedMount", "mounting /dev/sdb failed: Resource busy", "busy"),
+        ("FailedMount", "mkfs.xfs: executable file not found in $PATH", "tool"),
+        ("FailedMount", "rpc error: code = Internal desc = lost", "attach"),
+        ("FailedCreatePodSandBox", "failed (add): Unauthorized", "plugin_token"),
+        ("FailedCreatePodSandBox", "failed (add): open /run/flannel/subnet.env: no such file", "plugin_agent"),
+        ("FailedCreatePodSandBox", "failed (add): Resource busy", "plugin"),
+        ("FailedCreatePodSandBox", "rpc error: runc: executable file not found", "sandbox"),
+    ],
+)
+def test_an_event_of_the_kubelet_is_classified(reason, message, case):
+    web = waiting("ContainerCreating")
+    assert find_cases(web, event(web, reason, message)) == [case]
+
+
+@pytest.mark.parametrize(
+    ("message", "case"), [("exec format error", "architecture"), ("error running hook #0", "runtime")]
+)
+def test_an_error_of_the_runtime_is_not_blamed_on_the_command(message, case):
+    ended = pod("web", exit_code=128)
+    ended["status"]["containerStatuses"][0]["lastState"]["terminated"] |= {"reason": "StartError", "message": message}
+    assert find_cases(ended) == find_cases(waiting("RunContainerError", message)) == [case]
+
+
+@pytest.mark.parametrize(
+    ("code", "log", "case"),
+    [
+        (127, "CPU does not support x86-64-v3", "cpu"),
+        (139, "Unhandled exception. Too many open files", "open_files"),
+        (139, "error: too many open files", "segfault"),
+        (2, "error: i/o timeout\nlog: exiting because of error: no such file or directory", "connection"),
+        (1, "error: lookup api.'eu'.example.com: no such host", "connection"),
+        (1, "unable to retrieve container logs for containerd://1", "silent"),
+    ],
+)
+def test_a_misleading_exit_is_explained(code, log, case):
+    assert find_cases(pod("web", log=log, exit_code=code)) == [case]
+
+
+@pytest.mark.parametrize(("host", "case"), [("shop.test", "unauthorized"), ("*.test", "secret_unused")])
+def test_the_pull_secret_of_another_registry_is_not_proposed(host, case):
+    data = {".dockerconfigjson": base64.b64encode(json.dumps({"auths": {host: {}}}).encode()).decode()}
+    secret = doc("Secret", "pull", "type: kubernetes.io/dockerconfigjson") | {"data": data}
+    assert find_cases(secret, waiting("ErrImagePull", "unauthorized", "image: myshop.test/web")) == [case]
