@@ -5,6 +5,7 @@ from functools import partial
 
 import pytest
 
+from kajitori.api.gateway.definitions import definitions
 from kajitori.api.kinds import apps
 from kajitori.testing.simulated import simulated_cluster
 from kajitori.why.access import explain_request
@@ -29,6 +30,13 @@ from tools.harness.cluster import ROOT
 pytestmark = pytest.mark.anyio
 MISSPELLED = app("envFrom: [{secretRef: {name: databse}}]")
 USES = "envFrom: [{secretRef: {name: database}}]"
+LISTENER = {"name": "s", "protocol": "HTTPS", "port": 443, "tls": {"certificateRefs": [{"name": "database"}]}}
+GATEWAY = {
+    "apiVersion": "gateway.networking.k8s.io/v1",
+    "kind": "Gateway",
+    "metadata": {"name": "edge"},
+    "spec": {"gatewayClassName": "other", "listeners": [LISTENER]},
+}
 HELM = {"annotations": {"meta.helm.sh/release-name": "shop"}}
 SETTINGS = "envFrom: [{configMapRef: {name: settings}}]"
 
@@ -59,6 +67,7 @@ WITHHELD = {
     "secret of one at zero": (Risk.IN_USE, SECRET, MISSPELLED, app(USES, spec="replicas: 0", name="db")),
     "secret of a CronJob": (Risk.IN_USE, SECRET, MISSPELLED, app(USES, "", "schedule: '@yearly'", "db", "CronJob")),
     "secret of an Ingress": (Risk.IN_USE, SECRET, MISSPELLED, ingress(spec="tls: [{secretName: database}]")),
+    "secret of a Gateway": (Risk.IN_USE, SECRET, MISSPELLED, *definitions(), GATEWAY),
     "secret of a release": (Risk.IN_USE, with_metadata(SECRET, HELM), MISSPELLED),
     "claim of another": (Risk.IN_USE, claim(), app(pod=DATA, name="db"), app(pod=DATA.replace("data}", "daat}"))),
     "another word": (Risk.GUESS, doc("Secret", "card"), app("envFrom: [{secretRef: {name: cart}}]")),

@@ -1,5 +1,7 @@
 """The risks of a command for objects other than the one that is repaired. Everything raises Unreadable."""
 
+import asyncio
+import json
 import re
 from collections.abc import AsyncIterator
 
@@ -16,7 +18,7 @@ from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, exact_grant
 from kajitori.why.facts.services import selects
 from kajitori.why.facts.status import status_of
 from kajitori.why.gate.risks import Risk
-from kajitori.why.kinds import WORKLOADS, has_pod_spec, is_a
+from kajitori.why.kinds import WORKLOADS, has_pod_spec, is_a, is_custom
 from kajitori.why.repairs import template_of
 from kajitori.why.view import View
 
@@ -92,10 +94,23 @@ async def _belongs_to_another(resource: Resource, name: str, user: Object, view:
     obj = await view.get(resource, name, namespace_of(user))
     if obj is None or obj["metadata"].get("ownerReferences") or manager_of(obj) not in ("", manager_of(user)):
         return True
+    if resource is core.SECRET and await _is_named_by_custom_resource(name, namespace_of(user), view):
+        return True
     is_token = ANNOTATION_SERVICE_ACCOUNT_NAME in annotations_of(obj)
     # The claim of a StatefulSet keeps its data when the pod or the set is gone.
     is_retained = ANNOTATION_BIND_COMPLETED in annotations_of(obj) and re.search(r"-\d+$", name) is not None
     return is_token or is_retained or await _has_other_user(resource, name, namespace_of(user), user, view)
+
+
+async def _is_named_by_custom_resource(name: str, namespace: str, view: View) -> bool:
+    """A Gateway or an operator's object may refer to a Secret in any field."""
+    kinds = (each for each in await view.kinds() if is_custom(each.group) and each.namespaced and "list" in each.verbs)
+    indexes = await asyncio.gather(*(view.index(each, namespace, _texts_in_spec) for each in kinds))
+    return any(name in index for index in indexes)
+
+
+def _texts_in_spec(obj: Object) -> set[str]:
+    return set(re.findall(r'"([a-z0-9.-]+)"(?!:)', json.dumps(obj.get("spec"))))
 
 
 async def _has_other_user(resource: Resource, name: str, namespace: str, own: Object | None, view: View) -> bool:
