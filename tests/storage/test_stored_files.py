@@ -1,4 +1,4 @@
-"""What a start, a backup and a restore read from the files of a closed store."""
+"""The data that a start, a backup and a restore read from the files of a closed store."""
 
 from contextlib import closing
 from unittest.mock import Mock

@@ -1,4 +1,4 @@
-"""What each kind of volume mounts, and which modes fsGroup sets. mount(2) is recorded, so this needs no root."""
+"""The mounts of each kind of volume, and the modes that fsGroup sets. mount(2) is recorded, so this needs no root."""
 
 import os
 from pathlib import Path
