@@ -11,7 +11,7 @@ pytestmark = pytest.mark.e2e
 
 PAGES = "".join((ROOT / "docs/tutorials" / name).read_text() for name in ("getting-started.md", "components.md"))
 BLOCK = re.compile(
-    r"(?:^\[[^\]\n]+\]\(\.\./(examples/[^)]+)\)[^\n]*:\n\n)?^```(\w+)\n(.*?)^```", re.MULTILINE | re.DOTALL
+    r"(?:^\[[^\]\n]+\]\(\.\./\.\./(examples/[^)]+)\)[^\n]*:\n\n)?^```(\w+)\n(.*?)^```", re.MULTILINE | re.DOTALL
 )
 """The link to a file, if there is one above the block; the block's language; and its text."""
 
