@@ -13,7 +13,12 @@ PACKAGE = Path("src/kajitori")
 PLATFORMS = ("darwin", "win32")
 LINUX_ONLY = (
     *("cluster/backup/", "cluster/etcd/", "cluster/nodes/", "cluster/sandbox/", "images/", "kubelet/", "network/"),
-    *("app/commands/doctor.py", "app/commands/sandboxed.py", "app/test_cluster/containers.py"),
+    *(
+        "app/commands/doctor.py",
+        "app/commands/node_exec.py",
+        "app/commands/sandboxed.py",
+        "app/test_cluster/containers.py",
+    ),
     *("cluster/host/doctor.py", "cluster/host/kernel_checks.py", "kit/mounts.py", "cluster/supervisor/forking.py"),
     # --apiserver-processes
     *("apiserver/http/handover.py", "apiserver/workers/", "app/components/apiserver_pool.py", "kit/shared_numbers.py"),
