@@ -69,6 +69,7 @@ def measure(
 
 
 def measure_budget(metrics: ServerMetrics, budget: MemoryBudget) -> None:
+    metrics.gauge("kajitori_watch_history_bytes", "The watch history of all kinds.", lambda: [({}, budget.history)])
     metrics.gauge("kajitori_request_memory_limit_bytes", "The memory budget for clients.", lambda: [({}, budget.limit)])
     metrics.gauge(
         "kajitori_request_memory_bytes",
@@ -77,7 +78,6 @@ def measure_budget(metrics: ServerMetrics, budget: MemoryBudget) -> None:
             ({"use": "requests"}, budget.incoming),
             ({"use": "responses"}, budget.outgoing),
             ({"use": "processing"}, budget.reserved),
-            ({"use": "watch_history"}, budget.history),
         ],
     )
     metrics.counter(
