@@ -44,18 +44,36 @@ def process_tree(
     when the block ends. Raises OSError."""
     if not isinstance(command, str):
         command = [shutil.which(command[0], path=environment.get("PATH")) or command[0], *command[1:]]
-    with log.open("ab") as output:
-        process = subprocess.Popen(
-            command,
-            shell=isinstance(command, str),
-            env=environment,
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=output,
-            start_new_session=True,
-        )
-    with process, _killing_tree(process.pid), exit_code_of(process) as exited:
-        yield exited
+    with _guarding_group() as announce:
+        with log.open("ab") as output:
+            process = subprocess.Popen(
+                command,
+                shell=isinstance(command, str),
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
+                preexec_fn=announce,
+            )
+        with process, _killing_tree(process.pid), exit_code_of(process) as exited:
+            yield exited
+
+
+@contextmanager
+def _guarding_group() -> Iterator[Callable[[], object] | None]:
+    """Yields a function that a child calls before its program starts. Its group then ends if this process is killed."""
+    if sys.platform == "win32":
+        yield None
+    else:
+        script = "read -r group && { read -r _ || kill -s KILL -- -$group; }"
+        guard = spawn(["/bin/sh", "-c", script], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL).popen
+        assert guard.stdin is not None
+        pipe = guard.stdin.fileno()
+        try:
+            yield lambda: os.write(pipe, b"%d\n" % os.getpid())
+        finally:
+            guard.communicate(b"\n\n")
 
 
 @contextmanager
@@ -68,8 +86,7 @@ def _killing_tree(pid: int) -> Iterator[None]:
                 subprocess.run(["taskkill", "/F", "/T", "/PID", str(pid)], capture_output=True, check=False)
     else:
         try:
-            with ending_with_this_process(-pid, "KILL"):
-                yield
+            yield
         finally:
             with suppress(ProcessLookupError, PermissionError):  # macOS has the second for a group of zombies
                 os.killpg(pid, signal.SIGKILL)
@@ -115,11 +132,9 @@ if sys.platform == "win32":
 else:
 
     @contextmanager
-    def ending_with_this_process(pid: int, name: str = "TERM") -> Iterator[None]:
-        """If this process is killed within the block, another sends the signal of this name."""
-        guard = spawn(
-            ["/bin/sh", "-c", f"read -r _ || kill -s {name} -- {pid}"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL
-        )
+    def ending_with_this_process(pid: int) -> Iterator[None]:
+        """If this process is killed within the block, another sends SIGTERM."""
+        guard = spawn(["/bin/sh", "-c", f"read -r _ || kill {pid}"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
         try:
             yield
         finally:
