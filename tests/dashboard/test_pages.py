@@ -158,12 +158,12 @@ def test_a_tab_changes_its_own_context(browser, cluster, tmp_path):
     config = yaml.safe_load(cluster.kubeconfig.read_text())
     (first,), (user,) = config["contexts"], config["users"]
     config["users"].append({"name": "bob", "user": user["user"] | {"as": "bob"}})
-    for name in ("bob", "absent"):
-        config["contexts"].append({"name": name, "context": first["context"] | {"user": name}})
+    for field, name in (("user", "bob"), ("cluster", "absent")):
+        config["contexts"].append({"name": name, "context": first["context"] | {field: name}})
     (path := tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
     with dashboard(path) as served, signed_in(browser, served, "/resources/nodes") as page:
         page.get_by_label("Context").select_option("absent")
-        shows(page, "there is no user named 'absent'")
+        shows(page, "there is no cluster named 'absent'")
         page.get_by_label("Context").select_option("bob")
         follow(page, "Node")
         shows(page, 'User "bob" cannot')
