@@ -103,6 +103,7 @@ def test_down_leaves_nothing_active_and_keeps_the_data(machine: Machine) -> None
     site.up()
     site.serves(starts=2)
     machine.run("rm", "-rf", site.root, check=False)
+    machine.run("touch", f"{site.root}/store.revision")  # as the API server's next write does
     site.kajitori("down")
     assert traces_on(machine, site.root) == NOTHING
 

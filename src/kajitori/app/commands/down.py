@@ -33,7 +33,7 @@ from kajitori.kit.system.users import is_root
 def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> Stopped:  # noqa: C901
     layout = Layout(root)
     began = time.monotonic()
-    if not data_dir.entries(layout) or not data_dir.is_ours(layout):
+    if not data_dir.entries(layout) or not data_dir.is_ours(layout) or _was_deleted_while_running(layout):
         _stop_deleted(layout)
         return Stopped(time.monotonic() - began, None, [])
     record = _record(layout)
@@ -80,6 +80,12 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
     if failure:
         raise CommandError(f"the cluster in {root} was not stopped completely: {failure}; run this again")
     return Stopped(time.monotonic() - began, layout.volumes if purge and layout.volumes.exists() else None, left)
+
+
+def _was_deleted_while_running(layout: Layout) -> bool:
+    """The API server then writes its revision mark again, so the directory still looks like a cluster's."""
+    has_own_files = any(path.exists() for path in (layout.record, layout.lock, layout.pki / "ca.key"))
+    return not has_own_files and is_root() and any(layout.runtime.glob("*/"))
 
 
 def _stop_deleted(layout: Layout) -> None:
