@@ -3,6 +3,7 @@
 import json
 import subprocess
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -119,18 +120,31 @@ def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Spa
             assert f"pulling registry.example/tools/shell:2 from https://{mirror}" in built.stderr
 
 
-def test_loading_an_image_again_repairs_it(space: Space, tmp_path) -> None:
+def test_loading_an_image_again_repairs_it(space: Space, tmp_path, monkeypatch) -> None:
+    monkeypatch.setitem(space.cluster.environment, "XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setitem(space.cluster.environment, "KAJITORI_BUILDER", "buildah")
     (tmp_path / "repaired.txt").write_text("intact")
     (spec := tmp_path / "image.toml").write_text('name = "repaired:1"\n[files]\n"repaired.txt" = "/repaired.txt"\n')
 
     def load() -> str:
         return space.cluster.kajitori("image", "build", str(spec), "--load").stderr
 
-    def unpacked() -> list[Path]:
-        return list(space.cluster.data_dir.glob("nodes/*/containerd/data/*/snapshots/**/repaired.txt"))
+    def unpacked() -> dict[Path, str]:
+        """containerd removes snapshots in the background, so any of them may vanish during the search."""
+        found = {}
+        for snapshots in space.cluster.data_dir.glob("nodes/*/containerd/data/*/snapshots"):
+            for snapshot in snapshots.iterdir():
+                for file in (snapshot / "repaired.txt", snapshot / "fs/repaired.txt"):
+                    with suppress(FileNotFoundError):
+                        found[file] = file.read_text()
+        return found
 
     assert "damaged" not in load() + load()
-    unpacked()[0].write_text("")
+    # A removed image leaves the layer with a child that no longer exists.
+    (tmp_path / "Dockerfile").write_text("FROM repaired:1\nCOPY image.toml /")
+    space.cluster.kajitori("image", "build", str(tmp_path), "-t", "derived:1", "--load")
+    space.cluster.kajitori("image", "remove", "derived:1")
+    next(iter(unpacked())).write_text("")
     assert "'/repaired.txt' is damaged" in load()
-    eventually(lambda: {file.read_text() for file in unpacked()} == {"intact"}, "the repaired file", 30)
+    eventually(lambda: set(unpacked().values()) == {"intact"}, "the repaired file", 30)
     assert "docker.io/library/repaired:1" in space.cluster.kajitori("image", "prune", "--dry-run").stdout.split()

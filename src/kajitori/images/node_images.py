@@ -1,6 +1,7 @@
 """The images in the containerd of this machine's nodes, read and changed with `ctr`."""
 
 import json
+import re
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -14,6 +15,8 @@ from kajitori.cluster.datadir.record import require_record
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.images.loaded import pulled_digests
 from kajitori.kubelet.runtime.ctr import ctr_command
+
+_SNAPSHOT_REFERENCE = re.compile(r"(containerd\.io/gc\.ref\.snapshot\.[^=]+)=(sha256:[0-9a-f]+)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,19 +64,33 @@ class NodeImages:
     @contextmanager
     def layer_directory(self, chain_id: str) -> Iterator[Path]:
         """A directory with the layer's unpacked files, and perhaps those of lower layers."""
-        view = f"kajitori-check-{chain_id}"
-        with suppress(CommandError):  # a killed command may have left it
-            self.remove_snapshots(view)
-        (mount,) = json.loads(self._ctr("snapshots", "view", "--mounts", view, chain_id))
+        key = f"kajitori-check-{chain_id}"
+        self._try_to_remove(key)  # a killed command may have left it
+        # Unlike a prepared snapshot, a view could be garbage collected at any time.
+        (mount,) = json.loads(self._ctr("snapshots", "prepare", "--mounts", key, chain_id))
         try:
             options = dict(option.partition("=")[::2] for option in mount["Options"])
             yield Path(options["lowerdir"].partition(":")[0] if "lowerdir" in options else mount["Source"])
         finally:
-            with suppress(CommandError):
-                self.remove_snapshots(view)
+            self._try_to_remove(key)
 
     def remove_snapshots(self, *keys: str) -> None:
-        self._ctr("snapshots", "rm", *keys)
+        """Children must come before their parents. containerd rejects the removal of a layer whose child was ever
+        garbage collected, so such a layer loses its references and is collected too."""
+        for key in keys:
+            self._try_to_remove(key)
+        for line in self._ctr("content", "list").splitlines():
+            for label, key in _SNAPSHOT_REFERENCE.findall(line):
+                if key in keys:
+                    self._ctr("content", "label", line.split()[0], f"{label}=")
+        lease = self._ctr("leases", "create", "--expires=1m").strip()
+        self._ctr("leases", "delete", "--sync", lease)
+        if kept := self.snapshots().keys() & keys:
+            raise CommandError(f"containerd on {self.node} still uses the snapshot {min(kept)}: try again later")
+
+    def _try_to_remove(self, key: str) -> None:
+        with suppress(CommandError):
+            self._ctr("snapshots", "rm", key)
 
     def running_containers(self) -> set[str]:
         return set(self._ctr("tasks", "list", "--quiet").split())
