@@ -84,7 +84,9 @@ def test_logs_of_an_earlier_version_move_while_they_are_written(config):
     assert [entry.name for entry in config.pod_logs_dir.iterdir()] == ["shop_web_u-1"]
 
 
-def test_a_collector_sees_the_logs_of_its_own_node(config):
+def test_a_collector_sees_the_logs_of_its_own_node(config, monkeypatch):
+    monkeypatch.setattr("kajitori.kubelet.pods.log_links._make_folders", lambda *_: None)  # the host's are not ours
+
     def seen(path):
         return {m.container_path: m.host_path for m in views(config, [Mount("/host", path, True)])}
 

@@ -84,8 +84,10 @@ def settle_logs(config: KubeletConfig, pods: Collection[str]) -> None:
     """Call this when the agent starts: it removes the logs of pods that no longer exist (`pods` are uids), and moves
     the others to where collectors look."""
     has_logs = config.pod_logs_dir.is_dir()
-    # With its own files, a node mounts only those entries of /var/log that exist when a container starts.
-    if config.system_logs is not None and (has_logs or config.files):
+    if config.system_logs is not None and config.files:
+        # With its own files, a node mounts only those entries of /var/log that exist when a container starts.
+        _make_folders(SYSTEM_LOGS, config.system_logs)
+    elif config.system_logs is not None and has_logs:
         _make_folders(config.system_logs)
     if not has_logs:
         return
@@ -136,12 +138,12 @@ def views(config: KubeletConfig, mounts: list[Mount]) -> list[Mount]:
     if len(shown) > len(mounts):
         # The runtime cannot make a mount point below a read-only mount. The folders are missing before the first node's
         # first pod, and after the purge of another cluster.
-        _make_folders(config.system_logs or SYSTEM_LOGS)
+        _make_folders(SYSTEM_LOGS, config.system_logs or SYSTEM_LOGS)
     return list(dict.fromkeys(shown))
 
 
-def _make_folders(system_logs: Path) -> None:
-    for folder in (SYSTEM_LOGS, system_logs):
+def _make_folders(*folders: Path) -> None:
+    for folder in folders:
         for name in (PODS, CONTAINERS):
             (folder / name).mkdir(parents=True, exist_ok=True)
 
