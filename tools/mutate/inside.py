@@ -3,10 +3,14 @@
 import faulthandler
 import gc
 import json
+import math
 import os
 import sys
+import threading
 import time
 from collections.abc import Callable, Generator
+from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
@@ -14,6 +18,7 @@ from tools.mutate.sandbox import OUTPUT
 
 _PLUGINS = ("anyio", "timeout", "no:cacheprovider", "no:unraisableexception", "no:faulthandler")
 _OPTIONS = ("--assert=plain", *(f"-p{name}" for name in _PLUGINS))
+_SCHEDSTAT = Path("/proc/self/schedstat")
 
 
 class Recorder:
@@ -27,10 +32,10 @@ class Recorder:
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         self._switch_context(item.nodeid)
-        start = time.monotonic()
+        start = read_own_time_s()
         result = yield
         if item.nodeid not in self._unusable:
-            self.seconds[item.nodeid] = time.monotonic() - start
+            self.seconds[item.nodeid] = read_own_time_s() - start
         return result
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -41,24 +46,46 @@ class Recorder:
 class Selector:
     """A pytest plugin that runs the given tests, quickest first, and ends the process when one fails or hangs."""
 
-    def __init__(self, seconds: dict[str, float]) -> None:
+    def __init__(self, seconds: dict[str, float], watchdog: "Watchdog") -> None:
         self._seconds = seconds
+        self._watchdog = watchdog
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         selected = (item for item in items if item.nodeid in self._seconds)
         items[:] = sorted(selected, key=lambda item: self._seconds[item.nodeid])
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
-        _start_step(nodeid, 10 + 3 * self._seconds[nodeid])
+        self._watchdog.start_step(nodeid, 10 + 3 * self._seconds[nodeid])
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.failed:
             os._exit(1)
 
 
-def _start_step(name: str, limit_s: float) -> None:
-    (OUTPUT / "step").write_text(name)
-    faulthandler.dump_traceback_later(limit_s, exit=True, file=2)
+def read_own_time_s() -> float:
+    """A clock that stops while this process waits for a core, so that a busy machine does not look like a hang."""
+    with suppress(FileNotFoundError):  # a kernel without CONFIG_SCHED_INFO
+        return time.monotonic() - int(_SCHEDSTAT.read_text().split()[1]) / 1e9
+    return time.monotonic()
+
+
+class Watchdog:
+    """Ends the process if a step takes too long."""
+
+    def __init__(self) -> None:
+        self._step = ("", math.inf)
+        threading.Thread(target=self._watch, daemon=True).start()
+
+    def start_step(self, name: str, limit_s: float) -> None:
+        (OUTPUT / "step").write_text(name)
+        self._step = (name, read_own_time_s() + limit_s)
+        faulthandler.dump_traceback_later(20 * limit_s, exit=True, file=2)  # for a hang that holds the GIL
+
+    def _watch(self) -> None:
+        while read_own_time_s() < self._step[1]:
+            time.sleep(0.5)
+        (OUTPUT / "step").write_text(f"a timeout in {self._step[0]}")
+        os._exit(1)
 
 
 def measure(directory: str, *arguments: str) -> None:
@@ -75,9 +102,10 @@ def measure(directory: str, *arguments: str) -> None:
 
 def try_mutant() -> None:
     """A test file is imported only if all before it have passed."""
+    watchdog = Watchdog()
     for file, seconds in json.loads((OUTPUT / "tests.json").read_text()).items():
-        _start_step(file, 60)
-        status = pytest.main([*_OPTIONS, "--tb=no", file], [Selector(seconds)])
+        watchdog.start_step(file, 60)
+        status = pytest.main([*_OPTIONS, "--tb=no", file], [Selector(seconds, watchdog)])
         if status not in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
             os._exit(1)
     os._exit(0)
