@@ -120,7 +120,9 @@ class PodTolerationRestriction(Plugin):
             found = orjson.loads(text)
         except ValueError as error:
             raise StatusError(f"{annotation} of the namespace {request.namespace}: {error}") from None
-        return found if isinstance(found, list) else ()
+        if found is not None and not (isinstance(found, list) and all(isinstance(each, dict) for each in found)):
+            raise StatusError(f"{annotation} of the namespace {request.namespace}: must be a JSON list of tolerations")
+        return found
 
 
 def covers(wide: Object, narrow: Object) -> bool:

@@ -145,14 +145,15 @@ class MutatingWebhooks(_Webhooks):
         if inputs.object is None or request.object is None:
             why = f'admission webhook "{hook.name}" attempted to modify the object'
             raise InternalError.of(f"{why}, which is not supported for this operation")
+        noted = {"configuration": hook.configuration, "webhook": hook.name, "patch": response.patch}
+        annotation = orjson.dumps({**noted, "patchType": "JSONPatch"}).decode()  # before defaulting changes its values
         try:
             patched = await self._patched(inputs, inputs.object, response.patch)
         except StatusError:
             self._around.metrics.rejected(asked_of(hook, inputs, mutating=True), INTERNAL, 0)
             raise
         before = state_of(request.object)
-        noted = {"configuration": hook.configuration, "webhook": hook.name, "patch": response.patch}
-        request.annotations[_PATCH + mark] = orjson.dumps({**noted, "patchType": "JSONPatch"}).decode()
+        request.annotations[_PATCH + mark] = annotation
         request.object.clear()
         request.object.update(patched)
         return state_of(request.object) != before
