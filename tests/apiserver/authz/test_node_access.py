@@ -1,6 +1,8 @@
 """All that the node authorizer allows. Every other verb, subresource, name, namespace and selector is rejected."""
 
+from collections import defaultdict
 from itertools import product
+from pathlib import Path
 
 import pytest
 
@@ -10,6 +12,7 @@ from kajitori.apiserver.authz import node, node_graph
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.testing.objects import FakeObjects
 from tests.support.caches import vary
+from tests.support.transcripts import check_transcript
 
 NODE = User("system:node:own", ("system:nodes",))
 READ, STATUS = "get list watch", "update/status patch/status"
@@ -126,3 +129,16 @@ async def test_access_ends_with_the_object(objects, authorizer, kind):
     namespace = ALLOWED[kind.plural][0]
     await objects.delete(kind, "own", namespace)
     assert "get" not in list_allowed(authorizer, kind.plural, namespace, "own")
+
+
+def test_rejections_have_the_recorded_reasons(authorizer):
+    lines = []
+    for group, resource in authorizer._special:
+        requests = defaultdict(list)
+        for verb, part, name in product((*sorted(ALL_VERBS), "proxy"), ("", "status"), ("", "other")):
+            asked = Attributes(NODE, verb, group, "v1", resource, part, ALLOWED[resource][0], name)
+            verdict, reason = authorizer.authorize(asked)
+            if verdict is not Verdict.ALLOW:
+                requests[verdict.name, reason].append(f"{verb}/{part}".rstrip("/") + f"({name})")
+        lines += [f"{resource}: {' '.join(key)}\n    {' '.join(each)}" for key, each in requests.items()]
+    check_transcript(Path(__file__).with_name("node_rejections.txt"), lines)

@@ -6,7 +6,14 @@ from typing import Any
 
 import pytest
 
-from kajitori.apiserver.authz.settings import RBAC, Webhook, build_authorizers, read_authorization, steps_of_modes
+from kajitori.apiserver.authz.settings import (
+    MODES,
+    RBAC,
+    Webhook,
+    build_authorizers,
+    read_authorization,
+    steps_of_modes,
+)
 from kajitori.apiserver.authz.union import Always, UnionAuthorizer
 from kajitori.apiserver.authz.webhook import WebhookAuthorizer, WebhookPolicy, review_spec
 from kajitori.apiserver.external.expressions import compiled
@@ -209,3 +216,17 @@ def test_invalid_kubeconfig_is_named_in_the_error(tmp_path: Path) -> None:
     settings = AuthorizationSettings(steps_of_modes(["RBAC", "Webhook"], Webhook(kubeconfig=missing)))
     with pytest.raises(BadConfiguration, match=f"^{missing}: "):
         build_authorizers(settings, {RBAC: Always(Verdict.NO_OPINION)}, VirtualClock())
+
+
+@pytest.mark.parametrize(
+    ("modes", "has_file", "message"),
+    [
+        (["RBAC", "RBAC"], False, "--authorization-mode RBAC: duplicate; list each mode once"),
+        (["ABAC"], False, f"--authorization-mode ABAC: unknown; choose from {', '.join(MODES)}"),
+        (["Webhook"], False, "--authorization-mode Webhook: requires --authorization-webhook-config-file"),
+        (["RBAC"], True, "--authorization-webhook-config-file: requires Webhook in --authorization-mode"),
+    ],
+)
+def test_inconsistent_flags_are_rejected(modes: list[str], has_file: bool, message: str) -> None:
+    with pytest.raises(BadConfiguration, match=f"^{message}$"):
+        steps_of_modes(modes, Webhook(kubeconfig=Path("/webhook")) if has_file else None)
