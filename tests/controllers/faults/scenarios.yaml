@@ -43,6 +43,7 @@ defaults:
       allocatable: {cpu: "4", memory: 8Gi, pods: "110"}
   PersistentVolumeClaim: {spec: *claim}
   PersistentVolume: {spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: /data}}}
+  HorizontalPodAutoscaler: {spec: {maxReplicas: 3, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}
   ResourceClaim: {spec: *devices}
   CertificateSigningRequest: {spec: {signerName: example.com/signer, usages: [client auth]}}
 
@@ -55,6 +56,24 @@ scenarios:
         Pod adopted: {}
       - ReplicaSet web: {spec: {replicas: 2}}
       - Pod adopted: {metadata: {labels: {app: released}}}
+      - ReplicaSet web: {spec: {replicas: 1}}
+
+  replicaset-ranking:
+    controllers: [ReplicaSetController]
+    phase: Pending
+    steps:
+      - bystander Pod kube-public/web: {}
+        Pod unassigned: {}
+        Pod pending: {spec: {nodeName: n1}}
+        Pod unready: {spec: {nodeName: n2}, status: {phase: Running}}
+        Pod cheap: &serving
+          metadata: {annotations: {controller.kubernetes.io/pod-deletion-cost: "-1"}, labels: {extra: a}}
+          spec: {nodeName: n3}
+          status: {phase: Running, conditions: [{type: Ready, status: "True", lastTransitionTime: $now}]}
+        Pod kept: {<<: *serving, metadata: {}}
+        ReplicaSet web: {spec: {replicas: 4, minReadySeconds: 40}}
+      - ReplicaSet web: {spec: {replicas: 3}}
+      - ReplicaSet web: {spec: {replicas: 2}}
       - ReplicaSet web: {spec: {replicas: 1}}
 
   replicationcontroller:
@@ -78,6 +97,30 @@ scenarios:
       - ReplicaSet adopted: {status: {replicas: 0, readyReplicas: 0, availableReplicas: 0, observedGeneration: 2}}
       - Deployment web: {spec: {paused: true, replicas: 2}}
 
+  deployment-recreate:
+    controllers: [DeploymentController]
+    ignore: ["*:status.conditions*"]  # the deadline counts from the last progress
+    steps:
+      - Deployment web:
+          metadata: {annotations: {kubernetes.io/change-cause: first}}
+          spec: {replicas: 2, minReadySeconds: 5, progressDeadlineSeconds: 20, strategy: {type: Recreate}}
+      - ReplicaSet web-*: {status: {replicas: 2, observedGeneration: 1, conditions: [{type: ReplicaFailure, status: "True", reason: FailedCreate, message: quota}]}}
+      - Deployment web: *new-image
+      - ReplicaSet web-*: {status: {replicas: 0, observedGeneration: 2, conditions: null}}
+      - Deployment web: {spec: {minReadySeconds: 6, progressDeadlineSeconds: 2147483647, revisionHistoryLimit: 2147483647}}
+
+  deployment-scaling:
+    controllers: [DeploymentController]
+    # As upstream, a ReplicaSet is reported as found, not as created, if the first status write fails.
+    ignore: ["*:status.conditions[type=Progressing].reason", "*:status.conditions[type=Progressing].message"]
+    steps:
+      - Deployment web: {spec: {replicas: 10, strategy: {rollingUpdate: {maxSurge: 3, maxUnavailable: 2}}}}
+      - ReplicaSet web-*: {status: {replicas: 10, readyReplicas: 10, availableReplicas: 10, observedGeneration: 1}}
+      - Deployment web: *new-image
+      - Deployment web: {spec: {replicas: 15}}
+      - Deployment web: {spec: {paused: true, replicas: 4}}
+      - Deployment web: {spec: {paused: false, template: {spec: {containers: [{name: c, image: "web:1", imagePullPolicy: IfNotPresent, resources: {}, terminationMessagePath: /dev/termination-log, terminationMessagePolicy: File}]}}}}
+
   daemonset:
     controllers: [DaemonSetController]
     steps:
@@ -88,6 +131,19 @@ scenarios:
       - DaemonSet web: {spec: {revisionHistoryLimit: 0}}
       - DaemonSet web: *new-image
       - Node n1: delete
+
+  daemonset-surge:
+    controllers: [DaemonSetController]
+    steps:
+      - Node n1: {}
+        Node tainted: {spec: {taints: [{key: a, effect: NoSchedule}]}}
+        bystander Pod kube-public/web: {}
+        DaemonSet web: {spec: {minReadySeconds: 10, updateStrategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}}}
+      - DaemonSet web: *new-image
+      - Pod web-*: *succeeded
+      - Pod web-*: {status: {phase: Failed}}
+      - Node n1: {spec: {taints: [{key: a, effect: NoSchedule}]}}
+      - Node n1: {spec: {taints: [{key: a, effect: NoExecute}]}}
 
   statefulset:
     controllers: [StatefulSetController]
@@ -104,6 +160,18 @@ scenarios:
       - StatefulSet web: *new-image
       - StatefulSet web: {spec: {replicas: 0}}
 
+  statefulset-partition:
+    controllers: [StatefulSetController]
+    steps:
+      - bystander Pod kube-public/web-3: {}
+        StatefulSet web:
+          spec: {replicas: 2, serviceName: db, ordinals: {start: 3}, minReadySeconds: 5, podManagementPolicy: Parallel, updateStrategy: {rollingUpdate: {partition: 1}}}
+      - StatefulSet web: *new-image
+      - Pod web-3: {status: {phase: Failed}}
+      - StatefulSet web: {metadata: {finalizers: [example.com/other]}}
+      - StatefulSet web: delete
+        Pod web-4: delete
+
   job:
     controllers: [JobController]
     steps:
@@ -119,6 +187,35 @@ scenarios:
       - Job web: {spec: {suspend: true}}
       - Job web: {spec: {suspend: false}}
       - Job web: {spec: {activeDeadlineSeconds: 1}}
+
+  job-policies:
+    controllers: [JobController]
+    steps:
+      - Job web:
+          spec:
+            completionMode: Indexed
+            completions: 2
+            backoffLimitPerIndex: 1
+            podFailurePolicy:
+              rules:
+                - {action: FailJob, onExitCodes: {containerName: c, operator: In, values: [42]}}
+                - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
+                - {action: FailIndex, onExitCodes: {operator: NotIn, values: [1]}}
+      - Pod web-0-*: {status: {phase: Failed, conditions: [{type: DisruptionTarget, status: "True"}, {type: Ready, status: "False", lastTransitionTime: $now}]}}
+      - Pod web-0-*: {status: {phase: Failed, containerStatuses: [{name: c, state: {terminated: {exitCode: 2, finishedAt: $now}}}]}}
+      - Pod web-1-*: {status: {phase: Failed, containerStatuses: [{name: c, state: {terminated: {exitCode: 1, finishedAt: $now}}}]}}
+      - Pod web-1-*: {status: {phase: Failed, containerStatuses: [{name: c, state: {terminated: {exitCode: 42, finishedAt: $now}}}]}}
+
+  job-endings:
+    controllers: [JobController]
+    attempts: 2  # one for each Job
+    steps:
+      - bystander Pod kube-public/web: {}
+        Job leader: {spec: {completionMode: Indexed, completions: 2, parallelism: 2, successPolicy: {rules: [{succeededIndexes: "0"}]}}}
+        Job restarts: {spec: {backoffLimit: 2, template: {spec: {restartPolicy: OnFailure}}}}
+      - Pod leader-0-*: *succeeded
+        Pod restarts-*: {status: {containerStatuses: [{name: c, restartCount: 1}]}}
+      - Pod restarts-*: {status: {containerStatuses: [{name: c, restartCount: 2}]}}
 
   job-cleanup:
     controllers: [OrphanedJobPodController, TtlAfterFinishedController]
@@ -137,6 +234,16 @@ scenarios:
       - wait: 90
       - Job web-*: *complete
 
+  cronjob-forbid:
+    controllers: [CronJobController]
+    steps:
+      - CronJob web: {spec: {schedule: "* 17 * * *", timeZone: Asia/Tokyo, concurrencyPolicy: Forbid, startingDeadlineSeconds: 20, jobTemplate: *job}}
+        wait: 60
+      - wait: 30
+      - Job web-*: delete
+        CronJob web: {spec: {suspend: true}}
+      - CronJob web: {spec: {schedule: never, suspend: false}}
+
   autoscaler:
     controllers: [HorizontalPodAutoscalerController]
     discovery: [Deployment, HorizontalPodAutoscaler]
@@ -146,8 +253,26 @@ scenarios:
     steps:
       - bystander Deployment kube-public/web: {}
         Deployment web: {}
-      - HorizontalPodAutoscaler web: {spec: {minReplicas: 2, maxReplicas: 3, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}
+      - HorizontalPodAutoscaler web: {spec: {minReplicas: 2}}
         wait: 30
+
+  autoscaler-limits:
+    controllers: [HorizontalPodAutoscalerController]
+    discovery: [Deployment, HorizontalPodAutoscaler]
+    attempts: 5
+    ignore: ["*:status.lastScaleTime", "*:status.desiredReplicas"]
+    steps:
+      - Deployment web: {spec: {replicas: 5}}
+        Pod web: {}
+        HorizontalPodAutoscaler web: {spec: {metrics: [{type: External, external: {metric: {name: queue, selector: {matchLabels: *labels}}, target: &one {type: AverageValue, averageValue: "1"}}}]}}
+        wait: 30
+      - HorizontalPodAutoscaler web: [delete, {spec: {metrics: [{type: Pods, pods: {metric: {name: load}, target: *one}}]}}]
+      - HorizontalPodAutoscaler web: [delete, {spec: {metrics: [{type: ContainerResource, containerResource: {name: memory, container: c, target: *one}}]}}]
+      - HorizontalPodAutoscaler web: [delete, {spec: {metrics: [{type: Object, object: {describedObject: {apiVersion: v1, kind: Pod, name: web}, metric: {name: load}, target: *one}}]}}]
+      - HorizontalPodAutoscaler web: [delete, {spec: {metrics: [{type: Object, object: {describedObject: {apiVersion: a.test/v1, kind: Missing, name: web}, metric: {name: load}, target: *one}}]}}]
+      - Deployment web: {spec: {replicas: 0}}
+      - Deployment web: delete
+      - HorizontalPodAutoscaler web: {spec: {scaleTargetRef: {kind: Missing}}}
 
   disruption:
     controllers: [DisruptionController, StaleDisruptionController]
@@ -156,6 +281,22 @@ scenarios:
         PodDisruptionBudget web: {spec: {minAvailable: 1, selector: {matchLabels: *labels}}}
       - Pod web: {status: {conditions: [{type: DisruptionTarget, status: "True", lastTransitionTime: $now}]}}
         wait: 120
+
+  disruption-owners:
+    controllers: [DisruptionController]
+    discovery: [ReplicaSet, StatefulSet, Deployment, ReplicationController, PodDisruptionBudget]
+    steps:
+      - PodDisruptionBudget web: {spec: {maxUnavailable: 50%, selector: {matchLabels: *labels}}}
+      - Deployment web: {spec: {replicas: 3}}
+        ReplicaSet web: {metadata: {ownerReferences: [{<<: *former, kind: Deployment, uid: $uid(Deployment web)}]}}
+        Pod a: &replica {metadata: {ownerReferences: [{<<: *former, kind: ReplicaSet, uid: $uid(ReplicaSet web)}]}}
+        Pod b: *replica
+      - PodDisruptionBudget web: {status: {disruptedPods: {a: $now}}}
+      - wait: 100
+        Pod unmanaged: {}
+      - Pod other: {metadata: {ownerReferences: [{<<: *former, kind: ReplicaSet}]}}
+      - Pod other: {metadata: {ownerReferences: [{<<: *former, kind: Missing}]}}
+      - PodDisruptionBudget web: delete
 
   endpoints:
     controllers: [EndpointsController, EndpointSliceController]
@@ -169,13 +310,27 @@ scenarios:
       - Service web: [delete, {spec: {selector: *labels, ports: [{port: 9090}]}}]
       - Service web: delete
 
+  endpoints-headless:
+    controllers: [EndpointsController, EndpointSliceController]
+    ignore: ["*:metadata.annotations*last-change-trigger-time*"]
+    steps:
+      - Node n1: {metadata: {labels: {topology.kubernetes.io/zone: east}}}
+        Pod web:
+          metadata: {finalizers: [example.com/other]}
+          spec: {nodeName: n1, hostname: a, subdomain: web, containers: [{name: c, image: "web:1", ports: [{name: http, containerPort: 81}]}]}
+          status: {phase: Running, podIP: 10.244.0.5, podIPs: [{ip: 10.244.0.5}]}
+      - Service web:
+          metadata: {labels: {team: a}}
+          spec: {selector: *labels, clusterIP: None, clusterIPs: [None], trafficDistribution: PreferSameNode, ports: [{name: a, port: 80, targetPort: http, appProtocol: h2c}, {name: b, port: 82, targetPort: missing}]}
+      - Service web: {spec: {publishNotReadyAddresses: true}}
+
   mirroring:
     controllers: [EndpointSliceMirroringController]
     steps:
       - bystander EndpointSlice by-hand: {}
         Service web: {}
       - Endpoints web: {subsets: [{addresses: [{ip: 192.0.2.1}], ports: [{port: 80}]}]}
-      - Endpoints web: {subsets: [{addresses: [{ip: 192.0.2.2}], ports: [{port: 80, protocol: TCP}]}]}
+      - Endpoints web: {subsets: [{addresses: [{ip: 192.0.2.2, hostname: a, nodeName: n1}], notReadyAddresses: [{ip: 192.0.2.3}], ports: [{port: 80, protocol: TCP, appProtocol: h2c}]}]}
       - Endpoints web: delete
 
   load-balancer:
@@ -210,6 +365,18 @@ scenarios:
       - ConfigMap c: delete Orphan
         bystander Secret shared: {}
 
+  garbage-cycle:
+    controllers: [GarbageCollector]
+    discovery: [ConfigMap]
+    steps:
+      - bystander ConfigMap kube-public/a: {}
+        ConfigMap a: {}
+        ConfigMap b: {metadata: {ownerReferences: [{<<: *a, blockOwnerDeletion: true}]}}
+      - ConfigMap a: {metadata: {ownerReferences: [{<<: *a, name: b, uid: $uid(ConfigMap b), blockOwnerDeletion: true}]}}
+        ConfigMap kube-public/foreign: {metadata: {ownerReferences: [*a]}}
+        bystander Namespace owned: {metadata: {ownerReferences: [*a]}}
+      - ConfigMap a: delete Foreground
+
   namespace:
     controllers: [NamespaceController, RootCAPublisher, ServiceAccountController]
     discovery: [ConfigMap, ServiceAccount]
@@ -224,6 +391,17 @@ scenarios:
         Namespace team: delete
       - Namespace team: {}
         bystander Pod team/web: {}
+
+  namespace-finalizers:
+    controllers: [NamespaceController]
+    discovery: [ConfigMap]
+    steps:
+      - Namespace team: {}
+        ConfigMap team/held: {metadata: {finalizers: [example.com/a, example.com/b]}}
+        bystander ConfigMap held: {}
+      - Namespace team: delete
+      - ConfigMap team/held: {metadata: {finalizers: null}}
+        wait: 60
 
   new-nodes:
     controllers: [NodeIpamController, NodeRoleController, NodeTtlController]
@@ -243,6 +421,7 @@ scenarios:
       - &heartbeat {Node n2: &ready {status: {conditions: [{type: Ready, status: "True", lastHeartbeatTime: $now}]}}}
       - *heartbeat
       - {<<: *heartbeat, Node n1: *ready}
+      - {<<: *heartbeat, Node n1: delete}
 
   taint-eviction:
     controllers: [TaintEvictionController]
@@ -277,6 +456,25 @@ scenarios:
         bystander PersistentVolume of-former: {spec: {claimRef: {namespace: default, name: data, uid: former}}}
       - PersistentVolumeClaim data: {}
       - PersistentVolumeClaim data: delete
+      - PersistentVolume disk: delete
+
+  volume-mismatches:
+    controllers: [ClaimBinder, VolumeController]
+    steps:
+      - StorageClass manual: {provisioner: kubernetes.io/no-provisioner}
+        PersistentVolume disk: {spec: {storageClassName: manual}}
+        bystander PersistentVolume taken: {spec: {claimRef: {namespace: kube-public, name: data}}}
+      - PersistentVolumeClaim no-volume: {spec: {volumeName: missing}}
+        PersistentVolumeClaim too-late: {spec: {volumeName: taken}}
+        PersistentVolumeClaim other-class: {spec: {volumeName: disk}}
+        PersistentVolumeClaim other-mode: {spec: {volumeName: disk, storageClassName: manual, accessModes: [ReadWriteMany]}}
+        PersistentVolumeClaim too-large: {spec: {storageClassName: manual, resources: {requests: {storage: 2Gi}}}}
+      - PersistentVolumeClaim data: {spec: {volumeName: disk, storageClassName: manual}}
+      - PersistentVolume provisioned:
+          metadata: {annotations: {pv.kubernetes.io/provisioned-by: example.com/disk}}
+          spec: {persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: default, name: data, uid: $uid(PersistentVolumeClaim data)}}
+        PersistentVolume no-deleter: {spec: {persistentVolumeReclaimPolicy: Delete, claimRef: &gone {namespace: default, name: gone, uid: former}}}
+        PersistentVolume no-recycler: {spec: {persistentVolumeReclaimPolicy: Recycle, claimRef: *gone, hostPath: null, csi: {driver: a.test, volumeHandle: "1"}}}
       - PersistentVolume disk: delete
 
   volume-recycling:
@@ -420,13 +618,22 @@ scenarios:
     controllers: [LegacyTokenCleaner]
     settings: {unused_token_s: 10}
     steps:
-      - ServiceAccount bot: {secrets: [{name: unused}, {name: invalid}, {name: mounted}, {name: of-former}]}
+      - ServiceAccount bot: {secrets: [{name: unused}, {name: invalid}, {name: mounted}, {name: of-former}, {name: projected}, {name: env}, {name: env-from}, {name: pull}]}
         Secret unused: &legacy {type: kubernetes.io/service-account-token, metadata: {annotations: &bot {kubernetes.io/service-account.name: bot}}}
         Secret invalid: {<<: *legacy, metadata: {annotations: *bot, labels: {kubernetes.io/legacy-token-invalid-since: "2020-01-01"}}}
         bystander Secret by-hand: *legacy
         bystander Secret mounted: *legacy
         bystander Secret of-former: {<<: *legacy, metadata: {annotations: {<<: *bot, kubernetes.io/service-account.uid: former}}}
-        Pod web: {spec: {volumes: [{name: v, secret: {secretName: mounted}}]}}
+        bystander Secret projected: *legacy
+        bystander Secret env: *legacy
+        bystander Secret env-from: *legacy
+        bystander Secret pull: *legacy
+        Pod web:
+          spec:
+            volumes: [{name: v, secret: {secretName: mounted}}, {name: w, projected: {sources: [{secret: {name: projected}}]}}]
+            containers: [{name: c, image: "web:1", env: [{name: A, valueFrom: {secretKeyRef: {name: env, key: token}}}]}]
+            initContainers: [{name: i, image: "web:1", envFrom: [{secretRef: {name: env-from}}]}]
+            imagePullSecrets: [{name: pull}]
       - ConfigMap kube-system/kube-apiserver-legacy-service-account-token-tracking: {data: {since: "2020-01-01"}}
 
   certificate-requests:

@@ -15,7 +15,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.app.test_cluster.explore.points import FaultType
 from kajitori.app.test_cluster.explore.report import format_report
 from kajitori.app.test_cluster.explore.search import Search, SearchOptions
-from kajitori.app.test_cluster.explore.states import IgnoreRule
+from kajitori.app.test_cluster.explore.states import ExpectedState, IgnoreRule
 from kajitori.configuration.feature_gates import read_features
 from kajitori.upstream.features import using
 from tests.support.controllers.permissions import roles
@@ -61,6 +61,13 @@ def test_result_is_the_same_after_a_fault_at_any_write(scenario):
 def test_write_is_retried_until_it_is_accepted(scenario):
     """One rejection can hide a missing retry, because the controller's other writes trigger it again."""
     explore(scenario, (FaultType.REJECT,), rejection_s=2.0)
+
+
+def test_changes_are_handled_after_the_leadership_is_regained(scenario):
+    expected, actual = (asyncio.run(Run(scenario, TABLE["defaults"], loses_lead=each).play()) for each in (False, True))
+    ignore = [IgnoreRule(text) for text in scenario.get("ignore", ())]
+    assert not actual.failure
+    assert ExpectedState(expected.states[-1], expected.states[-1], ignore).compare(actual.states[-1]) == []
 
 
 @pytest.mark.parametrize("error", [Conflict("modified"), Forbidden("exceeded quota")], ids=["conflict", "forbidden"])

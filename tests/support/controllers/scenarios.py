@@ -37,6 +37,7 @@ from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.testing.cluster import ControlPlane
+from tests.support.controllers.transcripts import Transcript
 
 CONTROLLERS = {loop.__name__: loop for loops in LOOPS.values() for loop in loops}
 SCHEDULER = "Scheduler"
@@ -58,13 +59,15 @@ class Process(ServerWire):
         self._run = run
         self._one_write = asyncio.Lock()
         self._rejected_until_s = 0.0
+        self._delayed_until_s = {}
 
     async def request(self, method, target, body, headers):
         info = request_info(method, target.partition("?")[0], Query(""))
         if info.resource and ACTING.get():
             self._run.accesses.add((ACTING.get(), info))
         if info.resource == "events" and method in ("POST", "PATCH"):
-            return WireResponse(200, {}, body)  # not compared, and a third of all writes
+            self._run.transcript.add_event(orjson.loads(body))
+            return WireResponse(200, {}, body)  # not stored: they are a third of all writes
         if not is_write(info):
             return await super().request(method, target, body, headers)
         document = orjson.loads(body)
@@ -77,8 +80,14 @@ class Process(ServerWire):
                 raise asyncio.CancelledError
             if error := self._run.blocked.get(_WRITER.get()) or (self._rejects(write) and InternalError("injected")):
                 return WireResponse(error.code, {}, orjson.dumps(error.status()))
+            before = self._run.get_target(info)
             response = await super().request(method, target, body, headers)
-            fault = self._run.log.record(write) if response.status < 300 else None
+            if response.status >= 300:
+                return response
+            if write.verb != "deletecollection":
+                after = self._run.get_target(info) if info.subresource == "scale" else orjson.loads(response.body)
+                self._run.transcript.add_write(write.verb, document, before, after)
+            fault = self._run.log.record(write)
             if fault is FaultType.KILL:
                 self.killed.set()
                 raise asyncio.CancelledError
@@ -88,6 +97,10 @@ class Process(ServerWire):
 
     def _rejects(self, write):
         run = self._run
+        if run.rejects_all:
+            if run.clock.now() < self._delayed_until_s.setdefault(write, run.clock.now() + run.rejection_s):
+                return True
+            del self._delayed_until_s[write]
         if run.log.is_next(write) and run.point.fault is FaultType.REJECT:
             run.log.record(write)
             self._rejected_until_s = run.clock.now() + run.rejection_s
@@ -96,9 +109,14 @@ class Process(ServerWire):
 
 
 class Run:
-    """`rejection_s` is the time for which the retries of a rejected write are rejected too."""
+    """`rejection_s` is the time for which the retries of a rejected write are rejected too. With `rejects_all`,
+    every write is rejected at first. With `loses_lead`, the controllers do not lead while a step makes its changes."""
 
-    def __init__(self, scenario, defaults, point=None, seed=0, rejection_s=0.0):
+    def __init__(self, scenario, defaults, point=None, seed=0, rejection_s=0.0, rejects_all=False, loses_lead=False):
+        self._loses_lead = loses_lead
+        self._term = None
+        self._may_lead = asyncio.Event()
+        self.rejects_all = rejects_all
         self.point = point
         self.rejection_s = rejection_s
         self.log = WriteLog(point)
@@ -118,6 +136,8 @@ class Run:
         self.clock = self.plane.virtual
         self._objects = self.plane.server.objects
         self._used = {"pods"}
+        self._manager = None
+        self.transcript = Transcript(self.clock)
 
     async def play(self):
         outcome = Outcome(writes=self.log.writes)
@@ -126,17 +146,25 @@ class Run:
             try:
                 for step in self._scenario["steps"]:
                     await self._take_step(step)
+                    self.transcript.end_step(step)
                     if any(writer in self.blocked for writer, _, _ in self.requests):
                         await self.clock.advance(BLOCKED_S)
                         break
                     outcome.states.append(self._list_objects())
                     outcome.failure = outcome.failure or self._check_bystanders(outcome.states[-1])
                 assert not supervisor.done(), supervisor.exception()
+                self.transcript.add_metrics(self._manager.context.metrics)
             finally:
                 supervisor.cancel()
                 await asyncio.gather(supervisor, return_exceptions=True)
         outcome.reached = self.log.reached
         return outcome
+
+    def get_target(self, info):
+        resource = next(
+            each for each in self._kinds.values() if (each.group, each.plural) == (info.group, info.resource)
+        )
+        return self._objects.cached(resource, info.name, info.namespace if resource.namespaced else "")
 
     async def _supervise(self):
         while True:
@@ -156,20 +184,35 @@ class Run:
         if "discovery" in self._scenario:
             loops.append(DiscoveryController)
         settings = Settings(**self._scenario.get("settings", {}))
-        manager = ControllerManager(client, self.clock, loops, rng=random.Random(0), settings=settings)
+        lead = self._lead if self._loses_lead else None
+        manager = ControllerManager(client, self.clock, loops, lead=lead, rng=random.Random(0), settings=settings)
+        self._manager = manager
         if SCHEDULER not in names:
             return [manager]
         return [manager, Scheduler(client, manager.cache, self.clock, EventRecorder(client, self.clock, NAME))]
 
+    async def _lead(self, run_loops):
+        while await self._may_lead.wait():
+            self._term = asyncio.create_task(run_loops())
+            await asyncio.gather(self._term, return_exceptions=True)
+
     async def _take_step(self, step):
+        self._may_lead.clear()
+        if self._term is not None:
+            self._term.cancel()
+            await self.clock.settle()
         for target, change in step.items():
             if target == "wait":
+                self._may_lead.set()
                 await self.clock.advance(change)
                 continue
             obj = await self._apply(target.removeprefix("bystander "), change)
+            if not isinstance(change, str):
+                self.transcript.add_object(obj)
             await self.clock.settle()
             if target.startswith("bystander "):
                 self.bystanders[uid_of(obj)] = None
+        self._may_lead.set()
         for _ in range(ROUNDS):
             await self.clock.advance(ROUND_S)
             await self._act_as_kubelet(self._scenario.get("phase", "Running"))
