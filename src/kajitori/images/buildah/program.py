@@ -89,6 +89,7 @@ class Buildah:
             "--pull=never",
             *_limits(),
             *_capabilities(),
+            *runtime_options(),
         )
         command = (*self._command, "build", *fixed, *options, str(context))
         with subprocess.Popen(
@@ -177,6 +178,15 @@ def _capabilities() -> list[str]:
     """Those that this process may have. In a user namespace, it may have all."""
     bounding = int(Path("/proc/self/status").read_text().partition("CapBnd:")[2].split()[0], 16)
     return [f"--cap-add={name}" for name, bit in _DOCKER_CAPABILITIES.items() if os.geteuid() or bounding >> bit & 1]
+
+
+def runtime_options(cgroups: Path = Path("/sys/fs/cgroup")) -> list[str]:
+    """buildah prefers crun, which comes with Podman, but rejects a host with controllers of both cgroup versions."""
+    controllers = cgroups / "unified" / "cgroup.controllers"
+    if os.environ.get("BUILDAH_RUNTIME") or not controllers.exists() or not controllers.read_text().strip():
+        return []
+    runc = shutil.which("runc") or shutil.which("runc", path="/usr/sbin")
+    return [f"--runtime={runc}"] if runc else []
 
 
 def _limits() -> Iterator[str]:
