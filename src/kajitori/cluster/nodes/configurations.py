@@ -21,7 +21,7 @@ from kajitori.cluster.host.component_ports import (
 from kajitori.cluster.host.doctor import CNI_FOLDERS, cni_folder
 from kajitori.cluster.nodes.daemons import containerd_config, ingress_directory
 from kajitori.cluster.nodes.proxy_settings import read_settings
-from kajitori.cluster.nodes.registries import hosts_files
+from kajitori.cluster.nodes.registries import hosts_files, relocated_hosts_files
 from kajitori.cluster.sandbox.mounts import reach_host
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig, NodeFilesConfig
@@ -81,6 +81,7 @@ def _files_config(layout: Layout, record: ClusterRecord, node: str) -> NodeFiles
 def _with_node_settings(config: KubeletConfig) -> KubeletConfig:
     """The kubelet and containerd read their settings from the node's files."""
     locate, containerd = partial(host_path, config), config.containerd
+    certificates = locate(containerd.host_certificates)
     return replace(
         config,
         node_auth=locate(config.node_auth),
@@ -89,7 +90,8 @@ def _with_node_settings(config: KubeletConfig) -> KubeletConfig:
         containerd=replace(
             containerd,
             host_config=locate(containerd.host_config),
-            host_certificates=locate(containerd.host_certificates),
+            host_certificates=certificates,
+            registries={**relocated_hosts_files(certificates, locate), **containerd.registries},
         ),
     )
 

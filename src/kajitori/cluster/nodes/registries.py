@@ -2,6 +2,9 @@
 
 import re
 import ssl
+import tomllib
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -9,7 +12,7 @@ from urllib.parse import urlsplit
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.credentials import BadCredentials, file_places
-from kajitori.kubelet.runtime.host_containerd import toml_tables
+from kajitori.kubelet.runtime.host_containerd import Table, toml_tables
 
 _HOST = r"(?:[A-Za-z0-9][-\w.]*|\[[0-9a-fA-F:]+\])(?::[0-9]{1,5})?"
 _FORMS = {
@@ -73,3 +76,40 @@ def hosts_files(record: ClusterRecord) -> dict[str, str]:
         lines += [line for url in dict.fromkeys(urls) for line in toml_tables(f'host."{url}"', settings(url))]
         files["_default" if registry == "*" else registry] = "\n".join(lines) + "\n"
     return files
+
+
+def relocated_hosts_files(directory: Path, locate: Callable[[Path], Path]) -> dict[str, str]:
+    """Copies of those `hosts.toml` files in a node's directory that name certificates by a path that only the node has.
+    containerd runs outside the node's files. It reports unreadable files itself."""
+    files = {}
+    with suppress(OSError):
+        for file in sorted(directory.glob("*/hosts.toml")):
+            with suppress(OSError, ValueError, AttributeError, TypeError):
+                document = tomllib.loads(file.read_text())
+                relocated = _relocate(document, file.parent, locate)
+                if relocated != _relocate(document, file.parent, Path):
+                    files[file.parent.name] = _hosts_text(relocated)
+    return files
+
+
+def _relocate(table: Table, directory: Path, locate: Callable[[Path], Path]) -> Table:
+    def convert(value: object) -> object:
+        if isinstance(value, list):
+            return list(map(convert, value))
+        if not isinstance(value, str) or not value:
+            return value
+        return str(locate(Path(value)) if value.startswith("/") else directory / value)
+
+    found = table | {key: convert(table[key]) for key in ("ca", "client") if key in table}
+    if "host" in table:
+        found["host"] = {url: _relocate(each, directory, locate) for url, each in table["host"].items()}
+    return found
+
+
+def _hosts_text(document: Table) -> str:
+    _, *lines = toml_tables("", {key: value for key, value in document.items() if not isinstance(value, dict)})
+    if isinstance(header := document.get("header"), dict):
+        lines += toml_tables("header", header)
+    for url, table in document.get("host", {}).items():
+        lines += toml_tables(f'host."{url}"', table)
+    return "\n".join(lines) + "\n"
