@@ -87,6 +87,10 @@ def test_a_field_becomes_an_option_of_up(text: str, option: str) -> None:
         ("nodes: [{image: 'own/node:v1.36.0'}]", "own/node:v1.36.0 is ignored"),
         ("networking: {apiServerAddress: 0.0.0.0}", "networking.apiServerAddress is ignored"),
         ("networking: {kubeProxyMode: ipvs}", "networking.kubeProxyMode is ignored"),
+        ("featureGates: {KubeletInUserNamespace: true}", "KubeletInUserNamespace is ignored"),
+        (kubeadm("Kubelet", "featureGates: {KubeletInUserNamespace: true}"), "KubeletInUserNamespace is ignored"),
+        (MOUNT.replace("/in", "/etc/kubernetes/manifests/kms.yaml"), "static pods start only from"),
+        (MOUNT.replace("/in", "/etc/ssl/certs/corp.pem"), "image pulls trust the host's CAs"),
         ("networking: {dnsSearch: []}", "networking.dnsSearch is ignored"),
         ("networking: {serviceSubnet: 10.0.0.0/16}", "narrowed to 10.0.0.0/23"),
         (kubeadm("Cluster", "etcd: {local: {dataDir: /tmp}}"), "ClusterConfiguration.etcd.local.dataDir is ignored"),
@@ -134,3 +138,20 @@ def test_passwords_are_not_on_the_command_line() -> None:
     found = plan(registry('configs."a.test".auth = {username = "ann", password = "secret"}'))
     assert list(found.files.values()) == [{"auths": {"a.test": {"username": "ann", "password": "secret"}}}]
     assert "secret" not in str((found.arguments(), found.warnings))
+
+
+@pytest.mark.parametrize(
+    ("flag", "fields"),
+    [
+        ("max-pods: 20", {"maxPods": 20}),
+        ("seccomp-default: true", {"seccompDefault": True}),
+        ("container-log-max-size: 50Mi", {"containerLogMaxSize": "50Mi"}),
+        ('allowed-unsafe-sysctls: "net.*,kernel.msg*"', {"allowedUnsafeSysctls": ["net.*", "kernel.msg*"]}),
+        ('reserved-cpus: "0,2"', {"reservedSystemCPUs": "0,2"}),
+        ("eviction-hard: memory.available<1Gi", {"evictionHard": {"memory.available": "1Gi"}}),
+    ],
+)
+def test_a_flag_of_the_kubelet_becomes_a_field(flag: str, fields: dict[str, object]) -> None:
+    found = plan(kubeadm("Init", f"nodeRegistration: {{kubeletExtraArgs: {{{flag}}}}}"))
+    header = {"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration"}
+    assert (list(found.files.values()), found.warnings) == ([header | fields], [])

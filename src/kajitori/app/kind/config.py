@@ -23,8 +23,14 @@ from kajitori.network.layout import USUAL_PODS, USUAL_SERVICES
 from kajitori.upstream.release import RELEASE, RELEASES
 
 _CONTROL_PLANE = "control-plane"
+_ROOTLESS_GATE = "KubeletInUserNamespace"
 _FAMILIES = {"ipv4": (4,), "ipv6": (6,), "dual": (4, 6)}
 _SUBNETS = {"podSubnet": ("cluster-cidr", USUAL_PODS), "serviceSubnet": ("service-cluster-ip-range", USUAL_SERVICES)}
+_UNREAD = {
+    "/etc/kubernetes/manifests": "static pods start only from the staticPodPath of a KubeletConfiguration patch",
+    "/etc/ssl/certs": "image pulls trust the host's CAs, and those in /etc/containerd/certs.d",
+}
+"""Directories that kind's nodes read, and Kajitori's do not."""
 _IMAGE = re.compile(r"([^@]+):v?([0-9]+\.[0-9]+)(?:[-._][^:@/]*)?(?:@.+)?")
 
 
@@ -55,11 +61,20 @@ def plan_cluster(top: Section, name: str, image: str, layout: Layout) -> Plan:
     plan.add("node-taint", *(f"{taint}@{node.name}" for node in plan.nodes for taint in node.taints))
     for field, (option, _) in _SUBNETS.items():
         plan.set(option, ",".join(_avoid_sandbox(plan, field, each) for each in plan.options[option][0].split(",")))
+    _check_gates(plan, top, version)
+    return plan
+
+
+def _check_gates(plan: Plan, top: Section, version: str) -> None:
+    """kind's manual advises the gate for user namespaces on rootless hosts."""
+    gates = plan.options["feature-gates"]
+    plan.options["feature-gates"] = [each for each in gates if each.partition("=")[0] != _ROOTLESS_GATE]
+    if plan.options["feature-gates"] != gates:
+        plan.ignore(f"the feature gate {_ROOTLESS_GATE}", "nodes detect a user namespace")
     try:
         read_features(version, plan.options["feature-gates"])
     except BadConfiguration as error:
         raise top.error("featureGates", str(error).removeprefix("--feature-gates ")) from error
-    return plan
 
 
 def _read_nodes(top: Section, name: str) -> list[Node]:
@@ -168,6 +183,8 @@ def _read_mount(plan: Plan, node: Node, mount: Section) -> None:
         raise mount.error("containerPath", f"{target}: must be an absolute path")
     node.mounts[Path(target)] = source
     plan.add("mount", f"{source}:{target}{':ro' * mount.flag('readOnly')}@{node.name}")
+    for directory in filter(Path(target).is_relative_to, _UNREAD):
+        plan.warnings.append(f"{mount.at('containerPath')}: {target} is only mounted: {_UNREAD[directory]}")
     if mount.flag("selinuxRelabel"):
         plan.ignore(mount.at("selinuxRelabel"), "the host's files keep their labels")
     if mount.text("propagation", one_of=("None", "HostToContainer", "Bidirectional")) == "Bidirectional":

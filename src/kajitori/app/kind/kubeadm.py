@@ -7,6 +7,7 @@ from kajitori.api.meta import Object
 from kajitori.app.flags.apiserver import APISERVER
 from kajitori.app.flags.controllers import CONTROLLERS_OF_CLUSTER
 from kajitori.app.kind.kubeadm_patches import patched_documents
+from kajitori.app.kind.kubelet_flags import KUBELET_FLAGS
 from kajitori.app.kind.plan import Node, Plan, as_text, leaves, through_mounts
 from kajitori.configuration.option import Option
 from kajitori.configuration.section import Section
@@ -26,11 +27,6 @@ _CONNTRACK = {
     "tcpEstablishedTimeout": "tcp-timeout-established",
     "udpStreamTimeout": "udp-timeout-stream",
     "udpTimeout": "udp-timeout",
-}
-_KUBELET_MAPS = {
-    "system-reserved": ("systemReserved", "="),
-    "kube-reserved": ("kubeReserved", "="),
-    "eviction-hard": ("evictionHard", "<"),
 }
 _PHASES = {"addon/kube-proxy": "proxy", "addon/coredns": "dns"}
 _PKI = Path("/etc/kubernetes/pki")
@@ -142,15 +138,13 @@ def _read_kubelet(plan: Plan, kubelet: Section, flags_by_node: list[dict[str, li
     for name in filter(kubelet.text, ("staticPodPath", "resolvConf")):
         fields[name] = str(plan.host_file(kubelet.at(name), kubelet.text(name)))
     for name, values in {name: values for flags in flags_by_node for name, values in flags.items()}.items():
-        if name not in (*_KUBELET_MAPS, "max-pods"):
+        if name not in KUBELET_FLAGS:
             plan.ignore(f"kubeletExtraArgs.{name}", "use a KubeletConfiguration patch if that has such a field")
         elif any(flags.get(name) != values for flags in flags_by_node):
             plan.ignore(f"kubeletExtraArgs.{name}", "it must be the same for all nodes")
-        elif name == "max-pods":
-            fields["maxPods"] = int(text) if (text := ",".join(values)).isdecimal() else text
         else:
-            field, separator = _KUBELET_MAPS[name]
-            fields[field] = dict(item.partition(separator)[::2] for item in _items(values))
+            field, parse = KUBELET_FLAGS[name]
+            fields[field] = parse(_items(values))
     if fields:
         plan.set_file(
             "kubelet-config", {"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration"} | fields
