@@ -52,7 +52,7 @@ class ContainerMachine(Machine):
         """Work for a request. It first waits until the CPU limit allows it."""
         wait_s = max(0.0, self._throttled_until_s - self.clock.monotonic())
         self._throttled_until_s = self.clock.monotonic() + wait_s + cpu_s / self.cores_max
-        await self.clock.sleep(wait_s + cpu_s)
+        await self.pace.sleep(wait_s + cpu_s)
         self.pace.spend(cpu_s)
 
     @contextmanager

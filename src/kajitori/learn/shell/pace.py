@@ -10,6 +10,8 @@ WINDOW_S = 15
 _FOREVER_S = 1e8
 _BUSY_STEPS = 200
 """A script that takes this many steps without a `sleep` keeps a real CPU busy."""
+_WAITED_S = 0.5
+"""A longer time between two steps counts as a `sleep`, such as that between two probes."""
 
 
 class Pace:
@@ -25,9 +27,11 @@ class Pace:
 
     async def step(self) -> None:
         now_s = self._clock.monotonic()
-        self._allowance = min(BURST_STEPS, self._allowance + (now_s - self._stepped_s) / self._step_s)
-        self._stepped_s = now_s
-        self._steps_awake += 1
+        gap_s, self._stepped_s = now_s - self._stepped_s, now_s
+        self._allowance = min(BURST_STEPS, self._allowance + gap_s / self._step_s)
+        self._steps_awake = self._steps_awake + 1 if gap_s < _WAITED_S else 0
+        if self._steps_awake > _BUSY_STEPS:
+            self.spend(gap_s)  # a slow device may never use up the burst
         if self._allowance >= 1:
             self._allowance -= 1
             await asyncio.sleep(0)
