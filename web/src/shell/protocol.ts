@@ -22,6 +22,8 @@ export interface Job {
   tree?: string;
   /** Whether `echo` interprets backslashes, as that of dash does. */
   escapes?: boolean;
+  /** Whether braces stay as they are and arrays are errors, as in dash and BusyBox. */
+  posix?: boolean;
   /** One of the library's programs, instead of a script. */
   tool?: string[];
   stdin?: string;

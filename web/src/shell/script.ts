@@ -1,6 +1,7 @@
 /** Runs one script, and turns its hooks into system calls. */
 import { Bash, type CommandName, defineCommand, type ExecResult, type ResolvedCommandContext } from "just-bash/browser";
 import { remoteFiles, toBytes } from "./files";
+import { withoutBashSyntax } from "./posix";
 import type { Job, State, SystemCall } from "./protocol";
 import { BUILTINS, HOOK, isText, LAST_JOB, PROGRAMS, Rewriter, type Site } from "./rewrite";
 import { type Command, type Redirection, type Statement, statement } from "./tree";
@@ -76,9 +77,13 @@ export class Script {
     return await bash.exec(":");
   }
 
+  private parse(source: string): Statement[] {
+    return this.job.posix ? withoutBashSyntax(parse(source)) : parse(source);
+  }
+
   private statements(): Statement[] {
     const { rewriter, job } = this;
-    const own: Statement[] = job.tree ? JSON.parse(job.tree) : parse(job.source ?? "");
+    const own: Statement[] = job.tree ? JSON.parse(job.tree) : this.parse(job.source ?? "");
     const functions: Command[] = JSON.parse(job.state.functions ?? "[]");
     const options = (job.state.options ?? []).map((name) => `-o ${name}`).join(" ");
     const last = own.at(-1)?.pipelines.at(-1);
@@ -185,7 +190,7 @@ export class Script {
       if (rewriter.sites.length > SITES_MAX) throw new Error("too many commands from eval and source");
       if (site.isFile && words.length !== 1) throw new Error("source takes one file and no arguments here");
       const source = site.isFile ? await fs.readFile(fs.resolvePath(cwd, words.join(""))) : words.join(" ");
-      const own = rewriter.statements(parse(source), site.scope);
+      const own = rewriter.statements(this.parse(source), site.scope);
       site.into.body = own.length > 0 ? [rewriter.aside({ kind: "status" }), ...own] : [];
       await this.call("tick");
     } catch (error) {

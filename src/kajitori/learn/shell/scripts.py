@@ -54,8 +54,9 @@ class Interpreter:
         """`script` is a `source` or a `tree`."""
         self.has_exited = True
         is_dash = not (call.machine.is_busybox or self.name.endswith("bash"))
+        dialect = {"escapes": is_dash, "posix": not self.name.endswith("bash")}
         try:
-            code = await _Script(call, self).run({"state": self.state, "pid": self.pid, "escapes": is_dash, **script})
+            code = await _Script(call, self).run({"state": self.state, "pid": self.pid, **dialect, **script})
         except _Ended as end:
             if end.call:
                 self.traps.clear()
