@@ -23,6 +23,7 @@ from kajitori.why.view import View
 HOPS_MAX = 8
 """Ends a loop of proxies."""
 API_ADDRESS = "10.96.0.1"
+_API_HOSTS = (API_ADDRESS, "kubernetes.default", "kubernetes.default.svc", f"kubernetes.default.svc.{CLUSTER_DOMAIN}")
 _DNS_POD: Object = {
     "metadata": {"name": "coredns", "namespace": "kube-system", "labels": {"k8s-app": "kube-dns"}},
     "spec": {"containers": []},
@@ -99,7 +100,7 @@ class Fabric:
         if (to := routed.handover) is None:
             return routed
         if not to.is_proxied:
-            return await self.deliver(to.ip, to.port, request)
+            return await self.deliver(to.ip, to.port, replace(request, client=to.client or request.client))
         url = replace(request.url, scheme="http", path=to.path or request.url.path)
         proxied = replace(request, url=url, headers={**request.headers, "x-forwarded-for": request.client})
         return behind_proxy(await self.deliver(to.ip, to.port, proxied))
@@ -116,6 +117,10 @@ class TerminalNetwork:
     async def send(self, request: Request, count: int = 1) -> Destination:
         if request.url.host in LOCALHOST and (listener := self.listeners.get(request.url.port)):
             return Destination([await listener(request) for _ in range(count)])
+        if request.url.host in _API_HOSTS:
+            return Destination(
+                [await self._fabric.deliver(API_ADDRESS, request.url.port, request) for _ in range(count)]
+            )
         found = await self._fabric.router(self._namespace()).route(request.url, request.headers.get("host", ""))
         return await self._fabric.send(found, replace(request, client="192.0.2.254"), count)
 

@@ -37,6 +37,10 @@ class HmacIssuer(TokenIssuer):
         parts = (json.dumps(each, separators=(",", ":")) for each in ({"alg": "HS256"}, payload))
         return _with_signature(".".join(_encode(each.encode()) for each in parts))
 
+    def is_outdated(self, token: str) -> bool:
+        """Whether it was signed before the page was loaded again."""
+        return token.startswith(self.sign({}).partition(".")[0]) and token != _with_signature(token.rpartition(".")[0])
+
 
 class _Authenticator(ServiceAccountAuthenticator):
     def _is_ours(self, token: str) -> bool:

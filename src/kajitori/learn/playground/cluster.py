@@ -14,6 +14,7 @@ from kajitori.apiserver import wiring
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.server import ApiServer, ApiServerConfig
+from kajitori.apiserver.serviceaccounts.legacy_tokens import LegacyTokens
 from kajitori.apiserver.serviceaccounts.token_requests import TokenRequests
 from kajitori.client.events import EventRecorder
 from kajitori.controllers.catalogue import chosen
@@ -27,6 +28,7 @@ from kajitori.learn.containers.nodes import ContainerNodes
 from kajitori.learn.containers.subresources import PlaygroundKubelets, PlaygroundProxies
 from kajitori.learn.containers.tokens import ApiListener, HmacIssuer
 from kajitori.learn.course.scoring import LearnerScore
+from kajitori.learn.playground.ingress_addresses import IngressAddresses
 from kajitori.learn.playground.store import SavedStorage
 from kajitori.learn.shell.engine import Engine, NodeEngine
 from kajitori.scheduler.decide import Profile
@@ -68,7 +70,8 @@ async def running(
     server = ApiServer(storage, registry, clock, config)
     await server.start()
     manager, binder, kubelets = (LocalClient(server, component=n) for n in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR))
-    loops = ControllerManager(manager, clock, chosen(Choice()), settings=Settings(root_ca_pem=_NO_CA))
+    controllers = *chosen(Choice()), IngressAddresses
+    loops = ControllerManager(manager, clock, controllers, settings=Settings(root_ca_pem=_NO_CA))
     listener = ApiListener(server, clock)
     fabric = Fabric(server.objects, kubelets, listener)
     volumes = storage.volumes if isinstance(storage, SavedStorage) else dict[str, str]()
@@ -90,7 +93,8 @@ async def running(
     scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(binder, clock, NAME), profile=profile)
     simulated = SimConfig(nodes=shapes_of(NODES), workers=1, in_test_cluster=True, neighbour=containers)
     nodes = SimulatedNodes(simulated, kubelets, loops.cache, clock)
-    components = [asyncio.create_task(each.run()) for each in (loops, scheduler, nodes, containers)]
+    secrets = LegacyTokens(server.objects, HmacIssuer(), _NO_CA.encode)
+    components = [asyncio.create_task(each.run()) for each in (loops, scheduler, nodes, containers, secrets)]
     try:
         while not (nodes.ready.is_set() and server.objects.cached(SERVICE_ACCOUNT, "default", "default")):
             for each in components:

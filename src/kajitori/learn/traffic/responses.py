@@ -44,6 +44,8 @@ class Handover:
     is_proxied: bool
     path: str = ""
     """Only if an Ingress has rewritten it."""
+    client: str = ""
+    """Only if a node has replaced the source address with its own."""
 
 
 @dataclass(frozen=True, slots=True)

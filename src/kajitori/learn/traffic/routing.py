@@ -13,7 +13,7 @@ from http import HTTPStatus
 from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.ingresses import class_names
-from kajitori.api.objects.pods import is_terminal
+from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.values import regexes
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.client.interface import Client
@@ -116,7 +116,7 @@ class Router:
     async def _follow(self, request: HttpRequest, host: str) -> Destination:
         view, name = self._view, request.host
         if backend := await self._backend(request, self._namespace):
-            return await self._service(backend, is_proxied=False)
+            return await self._service(backend, is_proxied=False, host=name)
         if address_in(name):
             pods = await view.some(core.POD) or await view.all(core.POD, self._namespace)
             if pod := next((each for each in pods if name in _ips(each)), None):
@@ -139,10 +139,14 @@ class Router:
         return _only(_from_proxy(HTTPStatus.NOT_FOUND, f"no Ingress has a rule for {routed.host}{routed.path}"))
 
     async def _is_node(self, name: str) -> bool:
-        if name in ("localhost", "127.0.0.1") or name.endswith(".localhost"):
-            return True
-        nodes = await self._view.some(core.NODE)
-        return any(each["address"] == name for node in nodes for each in node["status"].get("addresses") or ())
+        return name in ("localhost", "127.0.0.1") or name.endswith(".localhost") or bool(await self._node_at(name))
+
+    async def _node_at(self, address: str) -> str:
+        """The name of the node that has it; empty if none does."""
+        for node in await self._view.some(core.NODE):
+            if any(each["address"] == address for each in node["status"].get("addresses") or ()):
+                return name_of(node)
+        return ""
 
     async def _backend(self, request: HttpRequest, namespace: str) -> Backend | None:
         if service := service_named(request.host, await self._view.cluster_domain()):
@@ -162,17 +166,34 @@ class Router:
         ]
         return Destination(responses, "round-robin")
 
-    async def _service(self, backend: Backend, *, is_proxied: bool) -> Destination:
+    async def _service(self, backend: Backend, *, is_proxied: bool, host: str = "") -> Destination:
+        """`host` is the address that the client gave."""
         found = await self._endpoints(backend, is_proxied=is_proxied)
         if isinstance(found, Response):
             return _only(found)
         service, endpoints = found
         pods = await self._pods_by_ip(namespace_of(service))
+        entry = await self._node_at(host) if address_in(host) else ""
+        policy = "externalTrafficPolicy" if entry else "internalTrafficPolicy"
+        is_local = service["spec"].get(policy) == "Local"
+        if is_local and (node := self._only_node(entry)) and not is_proxied:
+            endpoints = [each for each in endpoints if each[0] in pods and node_name(pods[each[0]]) == node]
+            if not endpoints:
+                subject = f"{namespace_of(service)}/{name_of(service)} ({policy}: Local, {node})"
+                return _only(failed(Fault.TIMEOUT, f"Service {subject} has no ready endpoints"))
         responses = [
             await self._pod(pods[each[0]], each, is_proxied=is_proxied) if each[0] in pods else _outside(each)
             for each in endpoints
         ]
+        if entry and not is_local:
+            responses = [_masquerade(each, host) for each in responses]
         return Destination(responses, "sticky" if service["spec"].get("sessionAffinity") == "ClientIP" else "random")
+
+    def _only_node(self, entry: str) -> str:
+        """The node to which a traffic policy `Local` keeps the request; empty for any. The external policy does not
+        apply to pods, and a terminal is on no node."""
+        own = node_name(self._source)
+        return ("" if own else entry) if entry else own
 
     async def _endpoints(
         self, backend: Backend, *, is_proxied: bool = False
@@ -274,6 +295,10 @@ class Router:
 
 def _ips(pod: Object) -> list[str]:
     return [] if is_terminal(pod) else [each["ip"] for each in (pod.get("status") or {}).get("podIPs") or ()]
+
+
+def _masquerade(response: Response, address: str) -> Response:
+    return replace(response, handover=replace(response.handover, client=address)) if response.handover else response
 
 
 def _outside(endpoint: Endpoint) -> Response:
