@@ -22,7 +22,8 @@ def _lazy(module: str, function: str) -> Program:
 PROGRAMS = {
     **COMMON,
     "ash": COMMON["sh"],
-    **{name: _lazy("system", name) for name in ("hostname", "mount", "ps", "uname", "whoami")},
+    **{name: _lazy("system", name) for name in ("df", "hostname", "mount", "nproc", "ps", "sync", "uname", "whoami")},
+    **{name: _lazy("interfaces", name) for name in ("ifconfig", "ip", "netstat")},
     **{name: _lazy("load", name) for name in ("dd", "perl", "stress")},
     **{name: _lazy("clients", name) for name in ("dig", "nc", "nslookup", "ping")},
     **dict.fromkeys(("apk", "apt", "apt-get"), _lazy("packages", "run")),
@@ -33,7 +34,22 @@ PROGRAMS = {
     "redis-cli": _lazy("redis", "client"),
 }
 _OPTIONAL = {"column", "curl", "dig", "envsubst", "jq", "nginx", "perl", "redis-cli", "redis-server", "stress", "tree"}
-_OF_BUSYBOX = {"ash", "httpd", "killall", "nc", "nslookup", "ping", "pkill", "ps", "watch", "wget"}
+_OF_BUSYBOX = {
+    "ash",
+    "httpd",
+    "ifconfig",
+    "ip",
+    "killall",
+    "less",
+    "nc",
+    "netstat",
+    "nslookup",
+    "ping",
+    "pkill",
+    "ps",
+    "watch",
+    "wget",
+}
 _LACKED = {
     "busybox": _OPTIONAL | {"apk", "apt", "apt-get", "bash"},
     "alpine": _OPTIONAL | {"apt", "apt-get", "bash", "httpd"},

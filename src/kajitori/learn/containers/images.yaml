@@ -135,6 +135,41 @@ images:
           listen 80;
           return 200 "Host=$host  Path=$request_uri  From=$hostname  ClientIP=$remote_addr  XFF=$http_x_forwarded_for\n";
       }
+- <<: *nginx
+  names: [nginxinc/nginx-unprivileged]
+  user: 101
+  files:
+    <<: *nginx-files
+    /etc/nginx/nginx.conf: |
+      error_log  /var/log/nginx/error.log notice;
+      pid        /tmp/nginx.pid;
+      events {}
+      http {
+          client_body_temp_path /tmp/client_temp;
+          include /etc/nginx/conf.d/*.conf;
+      }
+    /etc/nginx/conf.d/default.conf: |
+      server {
+          listen 8080;
+          root   /usr/share/nginx/html;
+      }
+- names: [wordpress]
+  tags: ["{latest,apache}", "{4..6}{,.{0..9}{,.{0..5}}}{,-apache}"]
+  base: debian
+  programs: [curl, nc]
+  workingDir: /var/www/html
+  server:
+    name: apache2-foreground
+    port: 80
+    memory: 40Mi
+    logs: "[${time}] [mpm_prefork:notice] [pid 1] AH00163: Apache/2.4 (Debian) configured -- resuming normal operations"
+    responses:
+      "*": |
+        #!/bin/sh
+        host=${WORDPRESS_DB_HOST:-mysql} port=3306
+        case $host in *:*) port=${host#*:};; esac
+        nc -z -w 3 "${host%:*}" "$port" 2>/dev/null || { echo '<h1>Error establishing a database connection</h1>'; exit 1; }
+        echo '<title>WordPress Installation</title><p>This simulated page only checks that the database listens.</p>'
 - names: [httpd]
   tags: ["{latest,alpine}", "2{,.4{,.{25..66}}}{,-alpine}"]
   base: debian
@@ -236,6 +271,10 @@ images:
   base: debian
   files: {/data/db/: ""}
   server: {name: mongod, port: 27017, memory: 80Mi, flags: [bind_ip], logs: "${time} I NETWORK Waiting for connections"}
+- names: [rabbitmq]
+  tags: [latest, "{3,4}{,.{0..13}{,.{0..9}}}{,-alpine}"]
+  base: debian
+  server: {name: rabbitmq-server, port: 5672, memory: 120Mi, logs: "${time} [info] Server startup complete"}
 - names: [memcached]
   tags: ["{latest,alpine}", "1{,.{4..6}{,.{0..39}}}{,-alpine}"]
   base: debian
@@ -272,6 +311,30 @@ images:
     logs: ${time} Server listening on port ${port}
     responses: {"*": "Hello, world!\nVersion: ${version}.0\nHostname: ${HOSTNAME}\n"}
     requestLog: "${time} Serving request: ${path}"
+- names: [gcr.io/google-samples/hello-go-gke]
+  tags: ["1.0"]
+  server: {name: hello, port: 80, responses: {"*": "{\"message\":\"Hello\"}\n"}}
+- <<: *nginx
+  names: [gcr.io/google-samples/hello-frontend]
+  tags: ["1.0"]
+  env: {NGINX_VERSION: 1.9.14}
+  entrypointLogs: ""
+  files:
+    <<: *nginx-files
+    /etc/nginx/conf.d/default.conf: |
+      server {
+          listen 80;
+          location / {
+              proxy_pass http://hello;
+          }
+      }
+- names: [registry.k8s.io/test-webserver, k8s.gcr.io/test-webserver]
+  base: scratch
+  server: {name: /test-webserver, port: 80, root: /., responses: {/: "<pre>This simulated page lists no files.</pre>\n"}}
+- names: [quay.io/fluentd_elasticsearch/fluentd, registry.k8s.io/fluentd-gcp, k8s.gcr.io/fluentd-gcp]
+  tags: [latest, "v{2..5}.{0..9}.{0..2}", "1.30", 2.0.2]
+  base: debian
+  server: {name: fluentd, memory: 60Mi, logs: "${time} This simulated fluentd collects no logs."}
 - names: [gcr.io/google-samples/node-hello]
   tags: ["1.0"]
   base: debian
@@ -363,6 +426,16 @@ images:
 # The samples of CKAD-exercises and bbf-kubernetes
 - names: [dgkanatsios/simpleapp]
   server: {name: node, port: 8080, responses: {"*": "Hello world from ${HOSTNAME} and version 2.0\n"}}
+- names: [blux2/delayfailserver]
+  tags: ["1.1"]
+  server:
+    name: /server
+    port: 8080
+    logs: ${time} Starting server...
+    responses:
+      /healthz: |
+        #!/bin/sh
+        if [ "$uptime" -le 10 ]; then echo "$time Health Check: OK" >&2; else echo "$time Error: Service Unhealthy" >&2; exit 1; fi
 - &hello
   names: [blux2/hello-server]
   tags: ["1.0"]

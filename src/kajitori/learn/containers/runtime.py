@@ -149,6 +149,11 @@ class PlaygroundRuntime:
             shared.notices.report(box.pod, "program", program, image.name.removeprefix("docker.io/library/"))
             return ""
 
+        def report_kernel_file(path: str) -> None:
+            if path.startswith(("/proc/", "/sys/")):
+                shared.notices.report(box.pod, "gap", "/proc, /sys")
+
+        files.on_missing = report_kernel_file
         machine = ContainerMachine(
             hostname=sandbox.hostname or name_of(self._node),
             files=files,

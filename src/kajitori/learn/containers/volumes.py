@@ -1,5 +1,6 @@
 """Volumes in memory, behind the kubelet's interface. The paths that the kubelet passes on are keys of `Disks`."""
 
+import hashlib
 import json
 import posixpath
 import time
@@ -39,6 +40,22 @@ VOLUME_MAX = 4 << 20
 """Characters in a volume, or in the root file system of a container."""
 _SAVED_PER_S = 200_000
 """A volume is saved as a whole, so a large one is saved less often."""
+_OF_REAL_NODES = (
+    "/proc/",
+    "/sys/",
+    "/dev/",
+    "/run/",
+    "/var/run/",
+    "/var/lib/kubelet/",
+    "/var/log/pods/",
+    "/var/log/containers/",
+    "/etc/kubernetes/",
+)
+"""On a simulated node, these are empty."""
+
+
+def _node_files(node: str) -> dict[str, str]:
+    return {"/etc/hostname": f"{node}\n", "/etc/machine-id": f"{hashlib.sha256(node.encode()).hexdigest()[:32]}\n"}
 
 
 class Disks:
@@ -110,6 +127,11 @@ class _MemoryPlugin(VolumePlugin):
         path, kind = files.resolve(use.source["path"]), use.source.get("type") or ""
         for usual in ("etc", "mnt", "tmp", "var/log"):
             files.make_directories(f"/{usual}")
+        for name, text in _node_files(node_name(use.pod)).items():
+            if not files.kind(name):
+                files.write(name, text)
+        if f"{path}/".startswith(_OF_REAL_NODES):
+            self._disks.notices.report(use.pod, "gap", f"hostPath: {path}")
         if not files.kind(path) and kind == "FileOrCreate":
             files.make_directories(posixpath.dirname(path))
             files.write(path, "")

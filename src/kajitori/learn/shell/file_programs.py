@@ -43,6 +43,11 @@ async def cat(call: Call) -> int:
     return code
 
 
+async def page(call: Call) -> int:
+    """The terminal scrolls by itself, so a pager prints everything."""
+    return await cat(replace(call, arguments=options(call.name, "R r S X F", call.arguments).words))
+
+
 async def tee(call: Call) -> int:
     flags, files = options("tee", "a,append", call.arguments), call.machine.files
     streams = {"/dev/stdout": call.out, "/dev/stderr": call.err, **call.machine.logs}

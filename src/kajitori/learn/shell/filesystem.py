@@ -98,6 +98,8 @@ class FileSystem:
     mounts: dict[str, Mount]
     now: Callable[[], float]
     user: User = field(default_factory=User)
+    on_missing: Callable[[str], None] = lambda path: None
+    """Gets the resolved path of each file that was looked for in vain."""
 
     def locate(self, path: str) -> Mount:
         """For a resolved path: its volume, and its place there."""
@@ -136,7 +138,8 @@ class FileSystem:
         return found
 
     def stat(self, path: str, follows: bool = True) -> Inode:
-        if (inode := self._inode(self.resolve(path, follows))) is None:
+        if (inode := self._inode(resolved := self.resolve(path, follows))) is None:
+            self.on_missing(resolved)
             raise _error(errno.ENOENT, path)
         return inode
 

@@ -1,11 +1,27 @@
 """The commands of minikube that tutorials use between those of kubectl."""
 
+import re
+
 from kajitori.api.kinds import core
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.processes import become
 from kajitori.learn.shell.utilities import options
 
-_NEEDLESS = ("start", "status", "tunnel", "dashboard", "addons enable metrics-server", "addons enable ingress")
+_NEEDLESS = re.compile(r"start|status|tunnel|dashboard( --url)?|addons (list|enable (metrics-server|ingress))")
+_SHELL = "`kubectl debug node/NAME -it --image=busybox`"
+_ADVICE = {
+    "ssh": (
+        f"for a shell with a node's files below /host, run {_SHELL}; each node has its own files",
+        f"ノードのファイルは{_SHELL}のシェルで/hostから操作できます。ファイルはノードごとに別々です",
+    ),
+    **dict.fromkeys(
+        ("stop", "delete"),
+        (
+            "close the tab to stop the playground, and press Reset to delete its cluster",
+            "タブを閉じると停止します。クラスターを削除するには「リセット」を押してください",
+        ),
+    ),
+}
 
 
 async def run(call: Call) -> int:
@@ -16,10 +32,14 @@ async def run(call: Call) -> int:
         call.out(f"{await _node_address(call)}\n")
     elif line.startswith("service "):
         await _print_urls(call)
-    elif line in _NEEDLESS and context.containers:
+    elif _NEEDLESS.fullmatch(line) and context.containers:
         english = "This is not minikube. The cluster already runs, with metrics, Ingress and this dashboard.\n"
         japanese = "これはminikubeではありません。クラスターは起動済みで、メトリクスとIngressも使えます。\n"
         call.err(context.text(english, japanese))
+    elif context.containers and (advice := _ADVICE.get(line.partition(" ")[0])):
+        raise Failure(
+            context.text("This is not minikube: ", "これはminikubeではありません。") + context.text(*advice), 2
+        )
     else:
         english = "minikube: only `ip` and `service NAME` are available here; this cluster is not minikube"
         japanese = "minikube: このクラスターはminikubeではありません。使えるのは`ip`と`service 名前`だけです"

@@ -22,6 +22,7 @@ COMMON: dict[str, Program] = {
     **dict.fromkeys(("kill", "killall", "pkill"), lazy("utilities", "kill")),
     **dict.fromkeys(("test", "["), lazy("utilities", "test")),
     **{name: lazy("file_programs", name) for name in ("cat", "chown", "ls", "tail", "tee")},
+    **dict.fromkeys(("less", "more"), lazy("file_programs", "page")),
     **{name: lazy("utilities", name) for name in ("env", "envsubst", "nohup", "printenv", "sleep", "timeout")},
     **{name: lazy("utilities", name) for name in ("watch", "which", "xargs", "yes")},
     "curl": lazy("curl", "run", "Send a request to a Service, a pod, an Ingress or a forwarded port"),

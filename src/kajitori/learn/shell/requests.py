@@ -7,6 +7,7 @@ from urllib.parse import urljoin
 
 from kajitori.kit.clock import within
 from kajitori.learn.shell.call import Call
+from kajitori.learn.shell.downloads import download, is_download
 from kajitori.learn.shell.filesystem import encode
 from kajitori.learn.traffic.responses import Fault, Request, Response, failed
 from kajitori.why.http_request import HttpRequest
@@ -49,12 +50,15 @@ def redirection(request: Request, response: Response) -> Request | None:
 async def send(
     call: Call, request: Request, timeout_s: float, count: int = 1, notes: list[str] | None = None
 ) -> Sequence[Response]:
-    """In a terminal, a timeout comes at once, and `notes` gets the causes of errors. A `timeout_s` of 0 is none."""
+    """In a terminal, a timeout comes at once, and `notes` gets the causes of errors. A `timeout_s` of 0 is none.
+    Raises Failure if a download fails."""
     machine, timeout_s = call.machine, min(timeout_s or CONNECT_TIMEOUT_S, CONNECT_TIMEOUT_S)
     try:
         found = await within(machine.clock, timeout_s * count, machine.network.send(request, count))
     except TimeoutError:
         return [failed(Fault.TIMEOUT, "")]
+    if found.responses[0].fault is Fault.UNKNOWN_HOST and is_download(call, request):
+        return [await download(call, request)]
     if machine.terminal and notes is not None:
         notes += [*found.notes, *(each.reason for each in found.responses if each.reason)]
     elif not machine.terminal:

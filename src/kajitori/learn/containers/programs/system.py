@@ -1,8 +1,11 @@
 """Programs that describe the container."""
 
+import math
+
 from kajitori.learn.containers.machine import machine_of, not_simulated
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.file_programs import account_names
+from kajitori.learn.shell.filesystem import FileSystem
 from kajitori.learn.shell.utilities import options
 
 
@@ -67,4 +70,35 @@ async def mount(call: Call) -> int:
         raise not_simulated(call, f"mount {' '.join(call.arguments)}")
     for point, each in call.machine.files.mounts.items():
         call.out(f"simulated on {point} type tmpfs ({'ro' if each.read_only else 'rw'},relatime)\n")
+    return 0
+
+
+async def df(call: Call) -> int:
+    """The sizes are the playground's own limits."""
+    flags, files = options("df", "h k", call.arguments), call.machine.files
+    points = [_mount_point(files, call.path(word)) for word in flags.words] or list(files.mounts)
+    call.machine.report_gap("df: the sizes of disks and volumes")
+    call.out(f"Filesystem {'Size' if 'h' in flags else '1K-blocks':>10}       Used  Available Use% Mounted on\n")
+    for point in points:
+        total, used = (volume := files.mounts[point].volume).size_max >> 10, volume.size >> 10
+        sizes = (f"{each / 1024:.1f}M" if "h" in flags else each for each in (total, used, total - used))
+        call.out(f"simulated {''.join(f'{each:>11}' for each in sizes)} {100 * used // total:3}% {point}\n")
+    return 0
+
+
+def _mount_point(files: FileSystem, path: str) -> str:
+    files.stat(path)
+    path = files.resolve(path)
+    return max((point for point in files.mounts if f"{path}/".startswith(f"{point.rstrip('/')}/")), key=len)
+
+
+async def nproc(call: Call) -> int:
+    """A CPU limit does not change it."""
+    options("nproc", "all", call.arguments, 0)
+    call.out(f"{math.ceil(machine_of(call).node_cores)}\n")
+    return 0
+
+
+async def sync(call: Call) -> int:
+    """All files are in memory."""
     return 0

@@ -137,7 +137,12 @@ async def whoami(k: Kubectl) -> None:
 
 async def token(k: Kubectl) -> None:
     account = Target(await k.kind("serviceaccounts"), only_name(k), k.namespace)
-    spec = {"audiences": k.flags.every("audience"), "expirationSeconds": int(k.duration_s("duration")) or None}
+    spec: Object = {"audiences": k.flags.every("audience"), "expirationSeconds": int(k.duration_s("duration")) or None}
+    bound = {field: k.flags.text(f"bound-object-{field}") for field in ("kind", "name", "uid")}
+    if any(bound.values()):
+        if not (bound["kind"] and bound["name"]):
+            raise Error("--bound-object-kind and --bound-object-name must be provided together")
+        spec["boundObjectRef"] = {"apiVersion": "v1", **bound}
     try:
         issued = await k.write(
             "POST", account.path("token"), {"apiVersion": _AUTHENTICATION, "kind": "TokenRequest", "spec": spec}

@@ -110,6 +110,10 @@ class Kubectl:
     def note_none(self, *, namespaced: bool = True, what: str = "resources") -> None:
         is_local = namespaced and not self.all_namespaces
         self.note(f"No {what} found in {self.namespace} namespace." if is_local else f"No {what} found")
+        if is_local and self.namespace == "kube-system" and self.call.context.containers:
+            english = "[The playground's control plane, proxy and DNS server do not run as pods.]"
+            japanese = "[プレイグラウンドのコントロールプレーン、プロキシ、DNSサーバーは、Podとしては動いていません。]"
+            self.note(self.call.context.text(english, japanese))
 
     def report(self, target: Target, operation: str) -> None:
         """Prints what was done, or the object if `-o` asks for it."""

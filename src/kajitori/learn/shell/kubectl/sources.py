@@ -13,6 +13,7 @@ from kajitori.learn.shell.kubectl.command import Kubectl
 from kajitori.learn.shell.kubectl.errors import Error
 
 _SUFFIXES = (".json", ".yaml", ".yml")
+_ESCAPES_MAX = 100
 _SPACES = "\u00a0\u3000"
 _LOOKALIKE = re.compile(rf"[ -]*[\w./-]*(?:: *)?([{_SPACES}\u2018\u2019\u201c\u201d\u2212\uff01-\uff5e])", re.ASCII)
 """In the indentation, in a key, or at the start of a value."""
@@ -59,7 +60,7 @@ def parse_documents(k: Kubectl, text: str, source: str) -> Iterator[Any]:
     parts = re.split(r"(?m)(^---[ \t]*(?:#.*)?(?:\r?\n|\Z)|(?<=^\})\n(?=\{))", text)
     for place in range(0, len(parts), 2):
         try:
-            document = load_yaml(parts[place])
+            document = _load_like_go(parts[place])
         except YamlError as error:
             if place and (mark := getattr(error, "problem_mark", None)):  # kubectl counts from the document's start
                 line = "".join(parts[:place]).count("\n") + mark.line + 1
@@ -72,6 +73,21 @@ def parse_documents(k: Kubectl, text: str, source: str) -> Iterator[Any]:
             yield from document["items"]
         elif document is not None:
             yield document
+
+
+def _load_like_go(text: str) -> Any:
+    """Between double quotes, go-yaml takes a backslash before a single quote, and libyaml does not."""
+    for _ in range(_ESCAPES_MAX):
+        try:
+            return load_yaml(text)
+        except YamlError as error:
+            if "unknown escape character" not in str(error):
+                raise
+            place = error.problem_mark.index  # type: ignore[attr-defined]
+            if (start := text.find("\\'", place - 1, place + 2)) < 0:
+                raise
+            text = text[:start] + text[start + 1 :]
+    return load_yaml(text)
 
 
 def _find_lookalike(k: Kubectl, text: str, source: str) -> list[str]:

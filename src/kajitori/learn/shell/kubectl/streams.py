@@ -1,7 +1,6 @@
-"""`kubectl exec`, `attach`, `cp` and `debug`, and the attaching of `run`. They need the playground's containers."""
+"""`kubectl exec`, `attach` and `cp`, and the attaching of `run`. They need the playground's containers."""
 
 import posixpath
-import secrets
 from contextlib import suppress
 from urllib.parse import quote
 
@@ -11,7 +10,7 @@ from kajitori.api.objects.pods import is_terminal
 from kajitori.kit.clock import within
 from kajitori.learn.shell.call import Containers, Failure, Inside
 from kajitori.learn.shell.filesystem import DIRECTORY
-from kajitori.learn.shell.kubectl.command import STRATEGIC, Kubectl, Target
+from kajitori.learn.shell.kubectl.command import Kubectl, Target
 from kajitori.learn.shell.kubectl.errors import Error
 from kajitori.learn.shell.kubectl.logs import container_names, pod_of
 from kajitori.learn.shell.kubectl.targets import select
@@ -102,7 +101,7 @@ async def attach(k: Kubectl) -> None:
     await _attach(k, inside, is_running=True, replays=False)
 
 
-async def _attach_when_started(k: Kubectl, pod: Target, name: str) -> int:
+async def attach_when_started(k: Kubectl, pod: Target, name: str) -> int:
     def has_started(found: Object | None) -> bool:
         if found is None:
             raise Error(f'pods "{pod.name}" not found')
@@ -154,7 +153,7 @@ async def follow_run(k: Kubectl, name: str) -> None:
     pod = await select_one(k, name)
     container, restarts = pod.obj["spec"]["containers"][0]["name"], pod.obj["spec"]["restartPolicy"] != "Never"
     try:
-        code = await _attach_when_started(k, pod, container)
+        code = await attach_when_started(k, pod, container)
         if not restarts:
             await k.until(pod, has_ended)
         elif k.flags.is_on("tty") and not k.flags.is_on("quiet"):
@@ -173,41 +172,6 @@ async def follow_run(k: Kubectl, name: str) -> None:
         raise Failure(
             f"pod {pod.namespace}/{name} terminated ({ended.get('reason')})\n{ended.get('message', '')}", code
         )
-
-
-async def debug(k: Kubectl) -> None:
-    flags = k.flags
-    if (pod := await select_one(k, "".join(flags.words[:1]))).kind.kind != "Pod":
-        raise Error(f"debugging a {pod.kind.kind} is not available here")
-    if "image" not in flags:
-        raise Error("you must specify --image when not using --copy-to.")
-    if not (name := flags.text("container")):
-        name = f"debugger-{secrets.token_hex(3)[:5]}"
-        k.note(f"Defaulting debug container name to {name}.")
-    container = {
-        "name": name,
-        "image": flags.text("image"),
-        "command": flags.rest,
-        "targetContainerName": flags.text("target"),
-    }
-    streams = {field: flags.is_on(field) for field in ("stdin", "tty")}
-    if copy := flags.text("copy-to"):
-        spec = {
-            field: part for field, part in pod.obj["spec"].items() if field not in ("nodeName", "ephemeralContainers")
-        }
-        del container["targetContainerName"]
-        spec |= {"containers": [*spec["containers"], container | streams], "shareProcessNamespace": True}
-        await k.write("POST", pod.collection, {"metadata": {"name": copy}, "spec": spec})
-        pod.name = copy
-    else:
-        await k.write(
-            "PATCH",
-            pod.path("ephemeralcontainers"),
-            {"spec": {"ephemeralContainers": [container | streams]}},
-            STRATEGIC,
-        )
-    if attaches(k):
-        await _attach_when_started(k, pod, name)
 
 
 async def copy(k: Kubectl) -> None:

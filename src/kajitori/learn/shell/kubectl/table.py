@@ -37,6 +37,7 @@ _GET = "w,watch watch-only sort-by= show-labels show-kind L,label-columns= no-he
 _DELETE = "all force now grace-period# cascade? wait timeout= ignore-not-found dry-run? o,output="
 _TTY = "i,stdin t,tty q,quiet"
 _RUN = f"attach rm pod-running-timeout= {_TTY} annotations= expose overrides= override-type= privileged"
+_COPY = "copy-to= set-image= same-node replace share-processes"
 _SERVICE = "networking.service", "NAME"
 COMMANDS = {
     "get": Command("get.get", _OBJECTS, f"{_SELECT} {_SCOPE} {_GET} subresource= raw= {_PRINT}", "List objects"),
@@ -56,9 +57,9 @@ COMMANDS = {
     "attach": Command("streams.attach", "POD|TYPE/NAME", f"c,container= {_TTY}", "Attach to a container's process"),
     "cp": Command("streams.copy", "[POD:]SOURCE [POD:]TARGET", "c,container=", "Copy files from or to a container"),
     "debug": Command(
-        "streams.debug",
-        "POD [-- COMMAND...]",
-        f"image= c,container= target= copy-to= share-processes attach {_TTY}",
+        "debug.debug",
+        "POD|node/NAME [-- COMMAND...]",
+        f"image= c,container= env= profile= target= {_COPY} attach {_TTY}",
         "Add a container for debugging",
     ),
     "port-forward": Command(
@@ -130,7 +131,10 @@ COMMANDS = {
         "Create a PriorityClass",
     ),
     "create token": Command(
-        "auth.token", "SERVICEACCOUNT", f"audience= duration= {_PRINT}", "Request a token for a ServiceAccount"
+        "auth.token",
+        "SERVICEACCOUNT",
+        f"audience= duration= bound-object-kind= bound-object-name= bound-object-uid= {_PRINT}",
+        "Request a token for a ServiceAccount",
     ),
     "create serviceaccount": Command("generators.service_account", "NAME", _CREATE, "Create a ServiceAccount"),
     "create service clusterip": Command(*_SERVICE, f"tcp= clusterip= {_CREATE}", "Create a ClusterIP Service"),
