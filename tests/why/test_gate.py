@@ -84,6 +84,19 @@ WITHHELD = {
         *(doc("ConfigMap", "settings", "data: {DB_HOST: ordres}"), logs("lookup ordres: no such host")),
         *(app(SETTINGS), app(SETTINGS, name="orders"), service(name="orders")),
     ),
+    "database of another": (
+        Risk.IN_USE,
+        *(app("env: [{name: DB_HOST, value: orders-db}]"), logs("lookup orders-db: no such host")),
+        *(app("env: [{name: DB_HOST, value: order-db}]", name="order"), service(name="order-db")),
+    ),
+    "database in the settings of another": (
+        Risk.IN_USE,
+        *(app("env: [{name: DB_HOST, value: orders-db}]"), logs("lookup orders-db: no such host")),
+        *(doc("ConfigMap", "settings", "data: {URL: 'pg://order-db/a'}"), app(SETTINGS, name="order")),
+        service(name="order-db"),
+    ),
+    "port for administration": (Risk.GUESS, WEB, service("name: admin, port: 9901, targetPort: 8080"), ingress()),
+    "internal class": (Risk.GUESS, WEB, service(), ingress(spec="ingressClassName: nginx-internal")),
     "password in the value": (
         Risk.CREDENTIAL,
         *(app("env: [{name: URL, value: 'pg://a:made-up@ordres'}]"), logs("lookup ordres: no such host")),

@@ -9,13 +9,13 @@ from kajitori.api.kinds import autoscaling, batch, core, networking, rbac
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.ingresses import named_by
 from kajitori.api.objects.pod_references import targets_of_pod
-from kajitori.api.objects.pods import is_ready, phase
+from kajitori.api.objects.pods import containers_of, is_ready, phase
 from kajitori.api.resource import Resource
 from kajitori.api.well_known import ANNOTATION_BIND_COMPLETED, ANNOTATION_SERVICE_ACCOUNT_NAME
 from kajitori.why.facts.managers import manager_of
 from kajitori.why.facts.names import stem
 from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, exact_grant
-from kajitori.why.facts.services import selects
+from kajitori.why.facts.services import AUXILIARY_PORT, ROUTES, backends_of, port_of, selects
 from kajitori.why.facts.status import status_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import WORKLOADS, has_pod_spec, is_a, is_custom
@@ -37,6 +37,10 @@ async def judge_update(before: Object, after: Object, subject: Object | None, vi
     for resource, name in _changed_sources(before, after):
         if await _has_other_user(resource, name, namespace, subject, view):
             yield Risk.IN_USE
+    if await _calls_service_of_another(before, after, subject, view):
+        yield Risk.IN_USE
+    if await _exposes_auxiliary_port(before, after, view):
+        yield Risk.GUESS
     is_reselecting = is_a(before, core.SERVICE) and before["spec"].get("selector") != after["spec"].get("selector")
     if is_reselecting and await _selects_bystander(after, view):
         yield Risk.SELECTOR
@@ -118,6 +122,42 @@ async def _has_other_user(resource: Resource, name: str, namespace: str, own: Ob
         for user in (await view.index(kind, namespace, _references)).get((resource, name), ()):
             if own is None or uid_of((await view.owners(user))[-1]) != uid_of(own):
                 return True
+    return False
+
+
+async def _calls_service_of_another(before: Object, after: Object, subject: Object | None, view: View) -> bool:
+    """Whether an address comes to name a Service that another workload calls, such as its database."""
+    namespace, names = namespace_of(before), _names_in_settings(after) - _names_in_settings(before)
+    for service in (e for e in (await view.all(core.SERVICE, namespace) if names else ()) if name_of(e) in names):
+        own = {uid_of(each) for each in (subject, *await _selected_workloads(service, view)) if each}
+        for kind in (core.POD, *WORKLOADS):
+            for user in (await view.index(kind, namespace, _names_in_settings)).get(name_of(service), ()):
+                if uid_of((await view.owners(user))[-1]) not in own:
+                    return True
+        for source in (await view.index(core.CONFIG_MAP, namespace, _names_in_settings)).get(name_of(service), ()):
+            if await _has_other_user(core.CONFIG_MAP, name_of(source), namespace, subject, view):
+                return True
+    return False
+
+
+def _names_in_settings(obj: Object) -> set[str]:
+    """The words in a ConfigMap, or in variables and commands, that could be the first label of a host name."""
+    texts = list((obj.get("data") or {}).values()) if is_a(obj, core.CONFIG_MAP) else []
+    for each in containers_of(template_of(obj)["spec"]) if has_pod_spec(obj) else ():
+        texts += [*(each.get("command") or ()), *(each.get("args") or ())]
+        texts += [variable.get("value") or "" for variable in each.get("env") or ()]
+    return {word for text in texts for word in re.findall(r"(?<![\w.-])[a-z][a-z0-9-]*+(?!://|\w)", text)}
+
+
+async def _exposes_auxiliary_port(before: Object, after: Object, view: View) -> bool:
+    """A port for metrics or administration is not meant for the clients of an Ingress or a route."""
+    if not is_a(before, networking.INGRESS, *ROUTES):
+        return False
+    known = {each[:3] for each in backends_of(before)}
+    for backend in (each for each in backends_of(after) if each[:3] not in known):
+        service = await view.get(core.SERVICE, backend.name, backend.namespace)
+        if service and AUXILIARY_PORT.search((port_of(service, backend.port) or {}).get("name") or ""):
+            return True
     return False
 
 

@@ -25,6 +25,7 @@ class FieldChange:
 
 
 Rule = Callable[[FieldChange], Risk | None]
+_DEFAULT_CLASSES = (None, "nginx", "traefik", "haproxy", "contour", "kong", "cilium", "istio", "gce", "public")
 
 
 def _allow(_change: FieldChange) -> None:
@@ -96,8 +97,12 @@ def _allow_same_readers(change: FieldChange) -> Risk | None:
 
 
 def _allow_ingress_class(change: FieldChange) -> Risk | None:
-    """The class of another controller may be public where the missing one was internal."""
-    return None if change.new == "kajitori" else _allow_typo(change)
+    """Another class may be public where the missing one was internal, unless that is a controller's default."""
+    return None if change.new == "kajitori" and change.old in _DEFAULT_CLASSES else _allow_typo(change)
+
+
+def _allow_class_removal(change: FieldChange) -> Risk | None:
+    return None if change.new is None and change.old in _DEFAULT_CLASSES else Risk.PROTECTION
 
 
 def _allow_if_headless(change: FieldChange) -> Risk | None:
@@ -146,7 +151,7 @@ _BY_KIND: Mapping[str, Mapping[str, Rule]] = {
         r"spec\..*(service\.name|secretName)": _allow_typo,
         r"spec\..*(service\.port|\.path|\.pathType)": _allow,
         r"spec\.ingressClassName": _allow_ingress_class,
-        r"metadata\.annotations\.kubernetes\.io/ingress\.class": _allow_values(None),
+        r"metadata\.annotations\.kubernetes\.io/ingress\.class": _allow_class_removal,
     },
     "PersistentVolumeClaim": {r"spec\.storageClassName": _allow_typo},
     "Service": {
