@@ -16,6 +16,7 @@ from kajitori.why.traffic import follow_url
 from kajitori.why.view import View
 from tests.support.why import in_cluster
 from tests.why.catalogue.manifests import app, behave, doc, service
+from tests.why.snapshots import ask, pod
 from tests.why.test_errors import LINES
 
 HIDDEN = """\
@@ -55,6 +56,8 @@ jdbc:oracle:thin:shop/X@db:1521
 sshpass -p X ssh db
 docker login -u shop -p X
 mongosh -u shop -p X
+{'pw': 'X'}
+a=b; session=X
 >>> 'requirepass X'"""
 KEPT = """\
 failed to fetch anonymous token: unexpected status: 401
@@ -89,6 +92,27 @@ def test_a_known_value_is_hidden_also_if_it_is_cut_off():
     )
 
 
+@pytest.mark.parametrize(
+    "line", ["deploy:madeup71@registry.test/web:1", "{'authToken':madeup71}", "the password is madeup71"]
+)
+def test_a_generated_value_is_recognized_in_a_looser_form(line):
+    assert hide_credentials(line) == line.replace("madeup71", "<redacted>")
+
+
+def test_a_known_value_is_hidden_as_programs_transform_it():
+    value = "Made'Up\\Wörd-0123456789"
+    mask = Mask(decode_secret({"data": {"a": base64.b64encode(value.encode()).decode()}}))
+    assert [mask.hide(each) for each in (repr(value)[1:-1], value.lower())] == ["<redacted>"] * 2
+    assert mask.hide(f"x{value[:7]}...") == "x<redacted>..."
+    assert all("<redacted>" in mask.hide(base64.b64encode(f"{'a' * n}:{value}".encode()).decode()) for n in range(3))
+
+
+def test_a_password_that_was_taken_for_a_host_is_not_the_name_of_a_finding():
+    web = pod("web", "env: [{name: DB_PASSWORD, value: Planted1}]", log="lookup planted1: no such host", exit_code=1)
+    document = ask([web]).document()
+    assert document["findings"] and "planted" not in json.dumps(document)
+
+
 @in_cluster
 async def test_no_result_has_a_value_that_the_pod_knows(cluster):
     await cluster.apply(
@@ -105,12 +129,12 @@ async def test_no_result_has_a_value_that_the_pod_knows(cluster):
         ]
     )
     await cluster.advance(25)
-    for ask in (
+    for examine in (
         scan,
         lambda view: explain_object(view, "deploy", "web", "default"),
         lambda view: follow_url(view, "http://web/?token=Planted6", "default"),
     ):
-        text = json.dumps((await ask(View(cluster.client, cluster.clock))).document())
+        text = json.dumps((await examine(View(cluster.client, cluster.clock))).document())
         assert "error: bad <redacted>" in text and "Planted" not in text
 
 

@@ -92,6 +92,8 @@ class Check:
         risk = finding.risk or text.risk
         proposal = Proposal(finding.commands, subject, finding.state == "broken", risk, finding.denied)
         verdict = await review_fix(proposal, mask, view)
+        # The name of a missing object may come from a log, as a part of a password that was taken for a host.
+        root = finding.root if finding.root and mask.hide(finding.root.name) == finding.root.name else None
         return Cause(
             finding.category or text.category or self.category,
             finding.reason or text.reason,
@@ -102,7 +104,7 @@ class Check:
             parameters,
             [Evidence(each.source, mask.hide(each.text)[:_EVIDENCE_MAX]) for each in finding.evidence if each.text],
             verdict.command,
-            finding.root or (Ref.of(subject) if subject else None),
+            root or (Ref.of(subject) if subject else None),
             finding.state,
             finding.is_symptom,
             risk=verdict.risk,

@@ -14,15 +14,20 @@ from kajitori.api.redaction import HIDDEN
 _SHORTEST, _UNMISTAKABLE, _CUT_OFF = 4, 12, 16
 """Lengths of a known value: to be hidden as a word, also within a word, and also if only its beginning is quoted."""
 
+_SHORTEST_ENCODED = 10
+"""From this length on, a value is unmistakable in base64."""
+
 _NAME = (
-    r"(?:pass(?:word|wd|phrase)|(?<![a-z])pass|requirepass|masterauth|(?<=[_;])pwd?|secret|token|credentials?|signature"
-    r"|(?<![a-z])sig|cookie|(?:api|access|secret|private|account|license|encryption|signing|master|app)[_-]?key(?:_base)?"
-    r"|(?:db|pg|ssh|store|key)pass|(?-i:(?<=[a-z])Pass|_KEY|_AUTH|_SALT)|(?<=[?&])key|sess(?:ion)?id)(?:_?\d)?"
+    r"(?:pass(?:word|wd|phrase)|(?<![a-z])pass|requirepass|masterauth|(?<=[_;\"'])pwd?|secret|token|credentials?"
+    r"|signature|(?<![a-z])sig|cookie"
+    r"|(?:api|access|secret|private|account|license|encryption|signing|master|app)[_-]?key(?:_base)?"
+    r"|(?:db|pg|ssh|store|key)pass|(?-i:(?<=[a-z])Pass|_KEY|_AUTH|_SALT)|(?<=[?&])key|sess(?:ion)?id"
+    r"|(?<=; )session(?==))(?:_?\d)?"
 )
 _SENSITIVE_NAME = re.compile(rf"(?i){_NAME}(?:\]\.value)?$")
 _ADDRESS_KEY = re.compile(r"(?i)(?:host|hostname|(?<!pass)(?<!sup)(?<!ex)port|namespace)$")
-_SETTING = re.compile(r"""(?m)(?<![\w.-])([\w.-]+)["']? ?[=:] ?["']?((?=[a-zA-Z_-]*\d)[\w+=-]{12,})(?:["']|$)""")
-"""A setting in a file, with a value that looks generated."""
+_SETTING = re.compile(r"""(?m)(?<![\w.-])([\w.-]+)["']? ?[=:] ?["']?((?=[a-z_-]*[A-Z\d])[\w+=-]{8,})(?:["']|$)""")
+"""A setting in a file, with a value that is no plain word."""
 _VALUE = r"""(?:[b\\]?["'])?(?P<value>(?<=")[^"\n]*[^"\n\\]|(?<=')[^'\n]+|[^\s"'\\{\[][^\s"']*)"""
 _FORMS = [
     re.compile(each)
@@ -31,6 +36,7 @@ _FORMS = [
         r"(?m)^(?P<value>(?![0-9a-f]+$|/[a-z]+/)[A-Za-z0-9+/]{64,76})$",  # a line of a key
         r"""://[^\s:/"']{0,200}:(?!\d{1,5}[/,])(?P<value>[^\s"]{1,300})@""",
         r"://(?P<value>[\w-]{20,300})@",
+        r"""(?<![^\s"'])[\w.-]{1,100}:(?!\d{1,5}/|//)(?P<value>[^\s"'@/]{1,200})@(?!sha\d+:)[\w.:-]+/""",  # no scheme
         r"\w:(?P<value>\S{1,200})@(?:tcp|unix)\(",
         r'host name "(?P<value>[^"\s]{1,200})@',  # libpq, if the password has an @
         r"(?i)authorization\W{1,6}(?:bearer|basic|token|apikey) (?P<value>[\w.~+/=-]+)",
@@ -50,6 +56,7 @@ _FORMS = [
         rf"""(?i)(?<!/){_NAME}(?:\\?["'])? {{0,40}}=>? ?{_VALUE}""",
         # In an error such as "cannot get token: connection refused", a sentence follows.
         rf"""(?i)(?<!/){_NAME}(?::|(?<=\w)\\?["'] ?:(?= ?\\?["'])) *(?![a-z]+:? [a-z"/]|\d{{3}} ){_VALUE}""",
+        rf"""(?i)(?:{_NAME}["']: ?|password(?: is)? +)(?=[a-z]*\d)(?=\d*[a-z])(?P<value>[^\s"',}}]{{8,}})""",
         rf"(?i)(?:--[\w-]{{0,30}}{_NAME}|requirepass|masterauth) (?!-|is |must ){_VALUE}",
         rf"""(?i)(?:password|identified by) (?=["']){_VALUE}""",
         rf"\b(?:(?:mysql|mariadb)\w{{0,9}} (?:.{{0,200}}? )?-p|redis-cli (?:.{{0,200}}? )?-a ){_VALUE}",
@@ -73,6 +80,8 @@ class Mask:
         for value in self._values:
             if value[:_CUT_OFF] in text:
                 text = _hide_value(value, text)
+            for length in range(_SHORTEST, _CUT_OFF) if "..." in text else ():
+                text = text.replace(f"{value[:length]}...", f"{HIDDEN}...")
         return hide_credentials(text)
 
     def hide_in(self, document: Any, name: str = "") -> Any:
@@ -118,13 +127,23 @@ def decode_secret(secret: Object) -> Iterator[str]:
         with suppress(ValueError, TypeError):
             if not _ADDRESS_KEY.search(key):
                 text = base64.b64decode(encoded).decode(errors="replace").strip()
-                yield from (encoded, *_encode(text), *find_credentials(text, key))
+                yield from (encoded, *_encode(text), *_encode_in_base64(text), *find_credentials(text, key))
                 yield from (value for name, value in _SETTING.findall(text) if not _ADDRESS_KEY.search(name))
                 yield from (line for line in map(str.strip, text.splitlines()) if len(line) >= _UNMISTAKABLE)
 
 
 def _encode(value: str) -> tuple[str, ...]:
-    return value, quote(value, safe=""), quote_plus(value), unquote(value), json.dumps(value)[1:-1]
+    """Its forms in a URL, in JSON, in Python's errors and in a host name."""
+    literals = (json.dumps(value), json.dumps(value, ensure_ascii=False), repr(value))
+    in_urls = (quote(value, safe=""), quote_plus(value), unquote(value), value.lower())
+    return value, *in_urls, *(each[1:-1] for each in literals)
+
+
+def _encode_in_base64(value: str) -> Iterator[str]:
+    """The characters that only the value determines, at each offset in a longer text such as `user:password`."""
+    for offset in range(3) if len(value) >= _SHORTEST_ENCODED else ():
+        data = bytes(offset) + value.encode()
+        yield base64.b64encode(data).decode()[(offset * 8 + 5) // 6 : len(data) * 8 // 6]
 
 
 def _is_credential(name: str, text: str) -> bool:

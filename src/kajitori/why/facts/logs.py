@@ -24,7 +24,7 @@ NETWORK_ERROR = re.compile(
     r"(?i)connection refused|ECONNREFUSED|timed? ?out(?![\w=]|\W{1,3}\d)|ETIMEDOUT|no such host"
     r"|Timeout(Error|Exception)|:\d+ refused|ENOTFOUND|EAI_AGAIN|NXDOMAIN|bad address"
     r"|(not|n't|to) (resolve|connect|translate|reach)|name resolution|not known|unknown ?host|unreachable|no route to"
-    r"|host not found|waiting for|no resolvable|connection (error|failed)|link failure"
+    r"|host not found|waiting for|no resolvable|connection (error|failed)|link failure|no address associated"
 )
 
 
@@ -57,13 +57,18 @@ async def log_of(container: Container, view: View) -> Log:
         if body.startswith(b"unable to retrieve container logs for "):  # the kubelet's own words
             raise Unreadable(f"the {source} was not read: the node no longer has it")
         lines = _COLORS.sub("", body.decode(errors="replace")).splitlines()[-count:]
-        return Log(source, [line[:_LINE_MAX].rstrip() for line in lines if line.strip()])
+        return Log(source, [_shorten(line.rstrip()) for line in lines if line.strip()])
 
     try:
         return await view.once(("log", uid_of(container.pod), container.name), read)
     except Unreadable as error:
         view.note(str(error))
         return Log(source)
+
+
+def _shorten(line: str) -> str:
+    """The ellipsis lets a mask find a credential that was cut."""
+    return line if len(line) <= _LINE_MAX else f"{line[:_LINE_MAX]}..."
 
 
 async def report_failure(what: str, pod: Object, reason: str, view: View) -> Unreadable:
