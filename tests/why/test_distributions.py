@@ -4,7 +4,7 @@ import pytest
 
 from tests.why.catalogue.manifests import PORT, app, binding, doc, flow, ingress, scaler, service
 from tests.why.catalogue.objects import HOOK
-from tests.why.snapshots import NOW, ask, conditions, custom, event, idle, node, pod, served
+from tests.why.snapshots import EARLIER, NOW, ask, conditions, custom, event, idle, node, pod, served
 
 
 def cloud_ingress(name, class_name, path="/*", spec=""):
@@ -149,3 +149,61 @@ def test_a_node_autoscaler_is_quoted(reason, state):
 )
 def test_the_health_of_a_custom_resource(status, state):
     assert ask([custom("Store.example.com", "a", text=f"status: {{{status}}}")]).result.state == state
+
+
+def restarted(exit_code, log=""):
+    """A ready pod whose container has started again two minutes ago."""
+    found = pod("web", log=log)
+    ended = {"exitCode": exit_code, "reason": "Error", "startedAt": EARLIER, "finishedAt": "2026-12-29T03:57:00Z"}
+    found["status"]["containerStatuses"][0] |= {
+        "restartCount": 4,
+        "state": {"running": {"startedAt": "2026-12-29T03:58:00Z"}},
+        "lastState": {"terminated": ended},
+    }
+    return found
+
+
+@pytest.mark.parametrize("exit_code", [0, 137, 255])
+@pytest.mark.parametrize(("time", "state"), [("03:57:30", "progressing"), ("03:50:00", "broken")])
+def test_a_container_that_was_restarted_with_its_node_has_not_crashed(exit_code, time, state):
+    start = event(node(), "Starting", "Starting kubelet.", "Normal") | {"lastTimestamp": f"2026-12-29T{time}Z"}
+    start["involvedObject"] = {"kind": "Node", "name": "n1"}
+    assert ask([restarted(exit_code), start]).result.state == state
+
+
+def test_the_log_of_a_new_run_is_not_quoted_as_the_cause_of_an_exit():
+    text = ask([restarted(1, "error: harmless")]).text()
+    assert "exited with code 1" in text and "harmless" not in text
+
+
+@pytest.mark.parametrize(
+    ("error", "is_blamed"),
+    [
+        ('Get "https://10.96.0.7:80/apis": dial tcp 10.96.0.7:80: connect: connection refused', False),
+        ('Post "https://hook.default.svc:80/": dial tcp 10.96.0.7:80: connect: connection refused', False),
+        ('Post "https://hook.default.svc:80/": dial tcp 10.96.0.7:80: i/o timeout', False),
+        ("dial tcp: lookup hook.default.svc on 192.0.2.1:53: no such host", True),
+    ],
+)
+def test_the_dns_policy_is_blamed_only_if_a_name_is_not_resolved(error, is_blamed):
+    client = pod("apiserver", spec="hostNetwork: true", log=f"error: {error}\n" * 3)
+    assert ("dnsPolicy" in ask([*served("hook", spec="clusterIP: 10.96.0.7"), client]).text()) == is_blamed
+
+
+@pytest.mark.parametrize(("name", "is_clean"), [("kube-system/dashboard", True), ("web", False)])
+def test_an_add_on_may_poll_for_an_optional_one(name, is_clean):
+    log = "Metric client health check failed: the server could not find the requested resource\n" * 5
+    assert ask([pod(name, log=log)]).result.ok == is_clean
+
+
+@pytest.mark.parametrize(
+    ("message", "fix"),
+    [
+        ("network not ready: NetworkReady=false reason:NetworkPluginNotReady", "install a CNI plugin"),
+        ("PLEG is not healthy", "check the runtime's service"),
+        ("Kubelet stopped posting node status.", "start the machine"),
+    ],
+)
+def test_the_fix_for_a_node_follows_from_what_its_kubelet_reports(message, fix):
+    condition = {"type": "Ready", "status": "False", "message": message}
+    assert f"Fix: {fix}" in ask([doc("Node", "n2") | {"status": {"conditions": [condition]}}]).text()

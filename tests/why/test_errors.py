@@ -55,6 +55,16 @@ LINES = {
     "migration": "Could not acquire change log lock",
     "peers": "MasterNotDiscoveredException",
     "api_server": "Get https://10.43.0.1:443/version: i/o timeout",
+    "sysctl": "sh: can't create /proc/sys/vm/max_map_count: Read-only file system",
+    "unknown_user": "KeyError: 'getpwuid(): uid not found: 1000660'",
+    "terminal": "EOFError: EOF when reading a line",
+    "time_zone": "zoneinfo._common.ZoneInfoNotFoundError: 'No time zone found with key Europe/Munich'",
+    "extension": 'psycopg2.errors.FeatureNotSupported: extension "vector" is not available',
+    "database_file": "sqlite3.OperationalError: unable to open database file",
+    "key_format": "java.security.KeyStoreException: Unrecognized keystore format. Please load it with a specified type",
+    "temporary": "FileNotFoundError: [Errno 2] No usable temporary directory found in ['/tmp', '/var/tmp']",
+    "server_memory": "redis.exceptions.OutOfMemoryError: command not allowed when used memory > 'maxmemory'.",
+    "proxy": "requests.exceptions.ProxyError: HTTPConnectionPool(host='127.0.0.1', port=3128): Max retries exceeded",
     "connection": "dial tcp 203.0.113.7:5432: i/o timeout",
 }
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.why.catalogue.manifests import DATA, doc
-from tests.why.snapshots import ask, event, pod, served
+from tests.why.snapshots import ask, conditions, event, pod, served
 
 _TEXT = (Path(__file__).parent / "real_logs/logs.txt").read_text(encoding="utf-8")
 LOGS = {name: (int(code), log) for name, code, log in re.findall(r"(?ms)^==> (\S+) (\d+)\n(.*?)(?=^==> |\Z)", _TEXT)}
@@ -74,3 +74,52 @@ def test_a_busy_single_worker_fails_its_probe():
 def test_quotes_from_an_env_file_are_part_of_a_value():
     log = LOGS["python-name"][1].replace("cahce", '"cache"')
     assert "has quotes" in ask([pod("web", """env: [{name: A, value: '"cache"'}]""", log=log, exit_code=1)]).text()
+
+
+def test_a_port_in_the_variable_of_a_host_is_recognized():
+    log = LOGS["python-name"][1].replace("cahce", "cache:6379")
+    assert "a host without a scheme or port" in ask([*SERVERS, pod("web", log=log, exit_code=1)]).text()
+
+
+def test_a_volume_hides_the_modules_of_an_image():
+    mount, volume = "volumeMounts: [{name: v, mountPath: /app/node_modules}]", "volumes: [{name: v, emptyDir: {}}]"
+    assert "volume v hides" in ask([pod("web", mount, volume, LOGS["node-module"][1], exit_code=1)]).text()
+
+
+@pytest.mark.parametrize(
+    ("response", "line", "cause"),
+    [
+        (
+            "statuscode: 403",
+            '[error] 7#7: *81 directory index of "/data/" is forbidden, client: 10.244.0.1',
+            "has no index file",
+        ),
+        ("statuscode: 403", "started", "needs authentication"),
+        ("statuscode: 400", "started", "Host header"),
+        ("EOF", "2026-12-29 03:59:40.102 UTC [36] LOG:  invalid length of startup packet", "does not speak HTTP"),
+    ],
+)
+def test_the_response_to_a_probe_is_explained_with_the_log(response, line, cause):
+    web = pod("web", "readinessProbe: {httpGet: {port: 80}}", log=f"{line}\n" * 3)
+    web["status"] |= conditions("Ready=False")
+    web["status"]["containerStatuses"][0]["ready"] = False
+    rejected = event(web, "Unhealthy", f"Readiness probe failed: {response}")
+    (finding,) = ask([web, rejected]).result.findings
+    assert cause in finding.cause.message
+
+
+@pytest.mark.parametrize(
+    ("container", "log", "cause"),
+    [
+        ("", "node: bad option: --max-old-space-size=512Mi\nnode: bad option: --harmony-import-attributes", "512Mi"),
+        ("command: [gunicorn, '--bind 0.0.0.0']", "ModuleNotFoundError: No module named '--bind 0'", "one argument"),
+        (
+            "env: [{name: FEATURES, value: '{a: true}'}]",
+            "{a: true}\n ^\nSyntaxError: Expected property name or '}' in JSON at position 1",
+            "its variable FEATURES",
+        ),
+    ],
+)
+def test_an_error_is_traced_to_the_setting_that_caused_it(container, log, cause):
+    (finding,) = ask([pod("web", container, log=log, exit_code=1)]).result.findings
+    assert cause in finding.cause.message

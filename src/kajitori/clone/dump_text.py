@@ -61,7 +61,7 @@ def split_logs(data: bytes) -> tuple[bytes, dict[LogKey, bytes]]:
     while start := _LOG_START.search(data, position):
         marker = b"==== END " + start[1]
         if (end := data.find(marker, start.end())) < 0:
-            raise Unreadable("ends in the middle of a log")
+            raise Unreadable("is incomplete, because it ends in the middle of a log")
         rest.append(data[position : start.start()])
         position = end + len(marker)
         if not data.startswith(b"Request log error:", start.end()):

@@ -20,6 +20,7 @@ from kajitori.client.verbs import WireClient
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.why.explanation import Ref, WhyError
+from kajitori.why.facts.containers import containers
 from kajitori.why.kinds import has_pod_spec, is_a
 from kajitori.why.log_times import select_lines
 from kajitori.why.reader import NotInDump, describe_denial
@@ -130,6 +131,7 @@ class _LogWire:
     def __init__(self, dump: Dump, now_s: float) -> None:
         self._dump = dump
         self._now_s = now_s
+        self._pods = {Ref.of(each)[2:]: each for each in dump.objects if is_a(each, core.POD)}
 
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         url = urlsplit(target)
@@ -137,13 +139,19 @@ class _LogWire:
         if not (match := _LOG.fullmatch(url.path)):
             return _NOT_FOUND
         container = (match[1], match[2], query["container"])
-        # `cluster-info dump` has no previous logs, but that of a container in backoff is its last one.
-        text = self._dump.log(*container, previous="previous" in query) or self._dump.log(*container)
+        text = self._dump.log(*container, previous="previous" in query)
+        if not text and not self._is_running(*container):
+            # `cluster-info dump` has no previous logs, but that of a container in backoff is its last one.
+            text = self._dump.log(*container)
         if text is None:
             return _NOT_FOUND
         since_s = self._now_s - float(query.get("sinceSeconds", "inf"))
         lines = select_lines(text.splitlines()[-int(query["tailLines"]) :], since_s, self._now_s)
         return WireResponse(200, {}, b"\n".join(lines))
+
+    def _is_running(self, namespace: str, pod: str, name: str) -> bool:
+        found = self._pods.get((namespace, pod))
+        return found is not None and any(each.name == name and each.is_running for each in containers(found))
 
     def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
         raise Disconnected("a dump cannot be watched")

@@ -12,7 +12,7 @@ from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.why.check import Check, Rank, checks_for
 from kajitori.why.explanation import STATES, Cause, Explanation, Ref
 from kajitori.why.facts.claims import claim_names
-from kajitori.why.facts.containers import containers, has_restarted
+from kajitori.why.facts.containers import containers, has_restarted, mark_node_restarts
 from kajitori.why.facts.scheduling import decision_of, is_unscheduled, rejection_of
 from kajitori.why.facts.status import is_healthy, status_of, summary_of
 from kajitori.why.kinds import has_pod_spec, is_a, workload_kind
@@ -54,6 +54,7 @@ class Examination:
     async def _explain(self, obj: Object, with_latent: bool) -> Explanation:
         view, ref = self._view, Ref.of(obj)
         found = Explanation(ref.kind, ref.namespace, ref.name, notes=view.notes, objects=await view.owners(obj))
+        obj = await mark_node_restarts(obj, view) if is_a(obj, core.POD) else obj
         is_settled, summary = summary_of(obj)
         checks = [each for each in checks_for(ref.group, ref.kind) if each.in_scans or not view.is_scan]
         checks = [each for each in checks if each.in_deletion or not is_deleting(obj)]

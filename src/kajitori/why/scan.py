@@ -10,7 +10,7 @@ from kajitori.api.objects.pods import is_ready, is_terminal
 from kajitori.why.changes import add_changes
 from kajitori.why.examination import Examination
 from kajitori.why.explanation import STATES, Cause, Explanation, Ref, State, WhyError
-from kajitori.why.facts.containers import containers
+from kajitori.why.facts.containers import containers, mark_node_restarts
 from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
@@ -133,12 +133,15 @@ async def _list_objects(view: View, namespace: str) -> list[Object]:
     supporting = {each.qualified_name: each for each in (core.NODE, discovery.ENDPOINT_SLICE)}
     await read_each((supporting | kinds).values(), lambda each: view.some(each, namespace))
     objects: list[Object] = []
-    unlisted = []
+    unlisted: list[str] = []
     for name, resource in kinds.items():
         try:
             objects += await view.all(resource, namespace)
         except Unreadable as error:
-            if any(each.qualified_name == name for each in _ESSENTIAL):
+            is_essential = any(each.qualified_name == name for each in _ESSENTIAL)
+            if is_essential and view.is_offline and str(error) not in view.failures:
+                unlisted.insert(0, resource.plural)  # no dump has every kind
+            elif is_essential:
                 view.note_gap(error)
             elif str(error) not in view.failures:
                 unlisted.append(resource.plural)
@@ -151,7 +154,8 @@ async def _read_logs(view: View, namespace: str) -> None:
     """Those of the first ready pod of each owner, which the checks would read one after the other."""
     ready = sorted(filter(is_ready, await view.some(core.POD, namespace)), key=name_of, reverse=True)
     first = {(controller_of(each) or {}).get("uid") or uid_of(each): each for each in ready}
-    await read_each((each for pod in first.values() for each in containers(pod)), lambda each: log_of(each, view))
+    pods = [await mark_node_restarts(each, view) for each in first.values()]
+    await read_each((each for pod in pods for each in containers(pod)), lambda each: log_of(each, view))
 
 
 def _is_record(obj: Object) -> bool:

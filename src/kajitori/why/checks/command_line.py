@@ -63,7 +63,7 @@ def _mistake(words: list[str], error: str, *, has_command: bool) -> tuple[str, s
     if has_command and (operator := next((each for each in words if each in _OPERATORS), "")):
         return "no_shell", operator, ["sh", "-c", _script(words)]
     for index, each in enumerate(words):
-        if re.fullmatch(r"--?[\w-]+ \S+", each) and each.lstrip("-") in error:
+        if (joined := re.fullmatch(r"--?([\w-]+ \S)\S*", each)) and joined[1] in error:  # it may be quoted in part
             return "joined", each, [*words[:index], *each.split(), *words[index + 1 :]]
     return "", "", []
 

@@ -5,7 +5,7 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.facts.containers import Container, containers, is_lost, run_time_s
+from kajitori.why.facts.containers import Container, containers, has_ended_with_node, is_lost, run_time_s
 from kajitori.why.facts.errors import KNOWN_ERRORS, Failure, failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.status import GRACE_S, status_of
@@ -13,6 +13,7 @@ from kajitori.why.view import View
 
 _EXITED = "container {container} (restarts: {restarts}) exited with code {code}"
 _LOG = "read its log: `kubectl logs -n {namespace} {pod} -c {container}{previous}`"
+_NODE = "if nobody restarted the node or the cluster, check the logs of node {node} and of its container runtime"
 _CODES = {0: "finished", 126: "not_run", 127: "not_run", 132: "instruction", 137: "killed", 139: "segfault"}
 _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) for name, each in KNOWN_ERRORS.items()}
 
@@ -48,8 +49,11 @@ _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) f
         "ContainerLost",
         "container {container} (restarts: {restarts}) ended without an exit code of its own, "
         "as happens when its node is restarted",
-        "if nobody restarted the node or the cluster, check the logs of node {node} and of its container runtime",
+        _NODE,
         "node",
+    ),
+    node_restart=Text(
+        "NodeRestarted", "container {container} (restarts: {restarts}) was restarted with its node", _NODE, "node"
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
@@ -59,7 +63,7 @@ async def find(pod: Object, view: View) -> Findings:
             continue
         if is_lost(ended):
             yield Finding(
-                "lost",
+                "node_restart" if has_ended_with_node(ended) else "lost",
                 {"container": each.name, "restarts": each.restarts, "node": node_name(pod)},
                 [each.exit_evidence(ended)],
                 state="broken" if phase(pod) == "Failed" else "progressing",

@@ -14,6 +14,7 @@ from kajitori.why.facts.names import closest, listed
 from kajitori.why.view import View
 
 _MISSING = re.compile(r"(?i)no such file|ENOENT|not ?found|(can't|cannot) (open|find|read)|(not|n't) exist")
+_LIBRARIES = ("/node_modules", "/site-packages", "/dist-packages", "/.venv", "/venv")
 _NEEDS = "container {container} needs {path}, "
 
 
@@ -48,6 +49,11 @@ _NEEDS = "container {container} needs {path}, "
         _NEEDS + "but volume {volume} lacks it, and hides what the image has in {mount}",
         "mount the volume elsewhere, or single files of it with subPath; or put {file} into the volume",
     ),
+    libraries=Text(
+        "NoSuchFile",
+        "container {container} lacks a module, and volume {volume} hides those that the image has in {mount}",
+        "remove that volumeMount, or fill the volume in an init container",
+    ),
 )
 async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
@@ -56,6 +62,9 @@ async def find(pod: Object, view: View) -> Findings:
         found = [one for mount in mounts_of(each) if (one := await _of_mount(each, mount, line, view))]
         for path in paths_in(line) if not found and _MISSING.search(line) else ():
             found = found or [one for one in [await _of_path(each, path, view)] if one]
+        if failure and failure.known == "module" and not found:
+            hiding = (mount for mount in mounts_of(each) if mount.path.endswith(_LIBRARIES))
+            found = [Finding("libraries", {"volume": mount.name, "mount": mount.path}) for mount in hiding]
         for one in found:
             state: State = "broken" if failure or each.is_troubled(view.now_s) else "unknown"
             about = {"container": each.name, **one.parameters}

@@ -1,5 +1,7 @@
 """A node is not ready or does not exist, so the status of its pods is stale."""
 
+import re
+
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of
 from kajitori.api.objects.pods import is_terminal, node_name
@@ -9,6 +11,9 @@ from kajitori.why.facts.status import is_healthy
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
 from kajitori.why.view import View
+
+_ERRORS = {"runtime": "container runtime is down|PLEG is not healthy", "network": "NetworkPluginNotReady"}
+"""The messages of a running kubelet in the condition Ready."""
 
 
 @check(
@@ -21,6 +26,16 @@ from kajitori.why.view import View
         "NodeNotReady",
         "node {node} is not ready: {error}",
         "start the machine and its kubelet; if it is gone for good, delete the Node",
+    ),
+    network=Text(
+        "NodeNotReady",
+        "node {node} has no pod network: {error}",
+        "install a CNI plugin, or repair its pod on that node",
+    ),
+    runtime=Text(
+        "NodeNotReady",
+        "the container runtime of node {node} does not respond: {error}",
+        "check the runtime's service and the load on that machine",
     ),
     absent=Text(
         "NodeNotFound",
@@ -38,4 +53,5 @@ async def find(obj: Object, view: View) -> Findings:
         yield Finding("absent", {"node": name})
     elif not condition_is(node, "Ready"):
         error = (condition_of(node, "Ready") or {}).get("message") or "it has reported no status"
-        yield Finding("not_ready", {"node": name, "error": error}, root=Ref.of(node))
+        case = next((case for case, words in _ERRORS.items() if re.search(words, error)), "not_ready")
+        yield Finding(case, {"node": name, "error": error}, root=Ref.of(node))

@@ -20,6 +20,7 @@ from kajitori.why.view import View
 
 _FAILS = "container {container}: its {probe} probe {effect}"
 _ERRORS = {
+    "bad_request": "statuscode: 400",
     "path": "statuscode: 404",
     "protected": "statuscode: 40[13]",
     "scheme": r"HTTP response to HTTPS|malformed HTTP response .{1,2}\\x15",
@@ -28,6 +29,8 @@ _ERRORS = {
     "timeout": "deadline exceeded|timed out|Timeout|i/o timeout",
     "command": "(?i)not found|no such file",
 }
+_OTHER_PROTOCOL = re.compile("invalid length of startup packet|Possible SECURITY ATTACK")
+"""The log lines of PostgreSQL and Redis for an HTTP request."""
 
 
 @check(
@@ -46,7 +49,14 @@ _ERRORS = {
     ),
     path=Text("Unhealthy", _FAILS + ": the application has no path {path} (404)", "probe a path that it serves"),
     protected=Text(
-        "Unhealthy", _FAILS + ": the path {path} needs authentication", "probe an open path, or use tcpSocket"
+        "Unhealthy",
+        _FAILS + ": the path {path} needs authentication, or is forbidden",
+        "probe an open path, or use tcpSocket",
+    ),
+    bad_request=Text(
+        "Unhealthy",
+        _FAILS + ": the application rejects its request (400), which has the pod's IP as its Host header",
+        "set an allowed Host in the probe's httpHeaders; for a TLS port, set the scheme HTTPS",
     ),
     scheme=Text("Unhealthy", _FAILS + ": it uses the wrong one of HTTP and HTTPS", "change the probe's scheme"),
     not_http=Text("Unhealthy", _FAILS + ": port {port} does not speak HTTP", "use tcpSocket, grpc or exec"),
@@ -172,6 +182,10 @@ async def _check_port(probe: _Probe, view: View) -> Finding | None:
 async def _read_error(probe: _Probe, view: View) -> Finding:
     case = next((case for case, words in _ERRORS.items() if re.search(words, probe.error)), "other")
     commands = []
+    if case in ("path", "protected") and (failure := await failure_of(probe.container, view)):
+        case = "other" if failure.known in ("index", "permission") else case  # the log says why
+    if case == "other" and "httpGet" in probe.spec and (await log_of(probe.container, view)).search(_OTHER_PROTOCOL):
+        case = "not_http"
     if case == "timeout" and await _has_one_worker(probe.container, view):
         return Finding("one_worker", state=probe.state_at(view.now_s))
     if case == "timeout":

@@ -10,7 +10,9 @@ from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref, State
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.errors import failure_of
+from kajitori.why.facts.errors import Failure, failure_of
+from kajitori.why.facts.log_text import Log
+from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.view import View
 
@@ -68,8 +70,7 @@ async def find(pod: Object, view: View) -> Findings:
                 value
                 and "$" not in value  # unexpanded-variable reports those
                 and failure.known in ("", "syntax", "option")
-                and _REJECTION.search(failure.line)
-                and any(f"{e}{value}{e}" in failure.line for e in "'\"")
+                and _is_rejected(value, failure, await log_of(each, view))
             ):
                 about = {"container": each.name, "variable": name}
                 yield Finding("rejected", about, [failure.evidence], root=Ref.of(source) if source else None)
@@ -80,6 +81,12 @@ async def find(pod: Object, view: View) -> Findings:
                 values[entry["name"]].add(str(entry))
         for name in (name for name, found in values.items() if len(found) > 1):
             yield Finding("duplicate", {"container": each.name, "variable": name}, [failure.evidence], state=state)
+
+
+def _is_rejected(value: str, failure: Failure, log: Log) -> bool:
+    """Node.js quotes the text that it cannot parse in a line of its own."""
+    is_quoted = any(f"{each}{value}{each}" in failure.line for each in "'\"")
+    return bool(is_quoted and _REJECTION.search(failure.line)) or ("JSON" in failure.line and value in log.lines)
 
 
 def _is_encoded(value: str) -> bool:

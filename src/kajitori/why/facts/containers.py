@@ -1,11 +1,13 @@
 """A container with its status, its recent exit and its events."""
 
+import copy
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.api.objects.pods import is_sidecar, phase
+from kajitori.api.objects.pods import is_sidecar, node_name, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.status import status_of
@@ -19,6 +21,7 @@ _STOPPED = (0, 1, 2, 130, 137, 143)
 """The exit codes of a process that the kubelet has stopped; npm and others exit with 1 on SIGTERM."""
 _LOST = ("Unknown", "ContainerStatusUnknown")
 """The reasons that containerd and the kubelet give for a container that is gone without an exit code."""
+_WITH_NODE = "endedWithNode"
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,7 +170,27 @@ def has_restarted(pod: Object, now_s: float) -> bool:
 
 def is_lost(ended: Object) -> bool:
     """Whether the container disappeared, as in a reboot. Its exit code is then made up."""
-    return ended.get("reason") in _LOST
+    return ended.get("reason") in _LOST or has_ended_with_node(ended)
+
+
+def has_ended_with_node(ended: Object) -> bool:
+    return _WITH_NODE in ended
+
+
+async def mark_node_restarts(pod: Object, view: View) -> Object:
+    """A copy in which an exit is marked if the kubelet has started between it and the next run of the container.
+    After an orderly shutdown, and with Docker after any, such an exit has an ordinary code and reason."""
+    if not has_restarted(pod, view.now_s):
+        return pod
+    events = await view.some(core.EVENT, "default", fields="involvedObject.kind=Node,reason=Starting")
+    own = (each for each in events if each["involvedObject"].get("name") == node_name(pod))
+    starts = [each.get("lastTimestamp") or "" for each in own if "kubelet" in (each.get("message") or "")]
+    marked = copy.deepcopy(pod)
+    for each in containers(marked):
+        ended = each.unexpected_end(view.now_s) if each.is_running else None
+        if ended and any(ended["finishedAt"] <= start <= (each.started_at or "") for start in starts):
+            ended[_WITH_NODE] = True
+    return marked
 
 
 def run_time_s(ended: Object) -> float | None:

@@ -20,10 +20,20 @@ class KnownError(NamedTuple):
 
 
 KNOWN_ERRORS = {
+    "sysctl": KnownError(
+        r"(?i)(/proc/sys/|sysctl: ).{0,120}(read-only file system|permission denied)",
+        "it may not change a kernel setting",
+        "set it on the node or, if it is namespaced, in securityContext.sysctls; otherwise it needs privileges",
+    ),
     "read_only": KnownError(
         r"(?i)read-only file system",
         "it writes to a read-only file system",
         "mount a writable volume, such as an emptyDir, at that path",
+    ),
+    "temporary": KnownError(
+        r"(?i)no usable temporary directory|could not find a temporary directory|unable to create tempDir",
+        "it finds no writable temporary directory",
+        "mount an emptyDir at /tmp, which is read-only with readOnlyRootFilesystem",
     ),
     "port_in_use": KnownError(
         r"(?i)address (already )?in use|EADDRINUSE",
@@ -114,6 +124,21 @@ KNOWN_ERRORS = {
         "it writes to a read-only replica",
         "connect to a Service that selects only the primary",
     ),
+    "unknown_user": KnownError(
+        r"getpwuid\(\): uid not found|look up effective user ID|No user exists for uid|uv_os_get_passwd",
+        "its user ID has no entry in the image's /etc/passwd",
+        "set runAsUser to a user of the image, or add that user to the image",
+    ),
+    "terminal": KnownError(
+        r"EOF when reading a line|(?i:input device|stdin) is not a (?i:tty|terminal)",
+        "it expects interactive input",
+        "give that input by a variable or an argument, or set stdin and tty",
+    ),
+    "time_zone": KnownError(
+        r"(?i)no time zone found|unknown ?time ?zone|invalid time zone",
+        "it does not know a time zone",
+        "correct the name of the zone, or install tzdata in the image",
+    ),
     "as_root": KnownError(
         r'(?i)"root" execution|(cannot|must not) (be )?run \w* ?as root',
         "its program does not run as root",
@@ -162,6 +187,11 @@ KNOWN_ERRORS = {
         "another program changes iptables at the same time",
         "mount the node's /run/xtables.lock, and run iptables with --wait",
     ),
+    "server_memory": KnownError(
+        r"used memory > 'maxmemory'",
+        "its Redis server has reached maxmemory",
+        "on that server, raise maxmemory, delete keys, or set a maxmemory-policy that evicts them",
+    ),
     "heap": KnownError(
         r"OutOfMemoryError|heap out of memory|\bMemoryError|(?i:cannot allocate memory)",
         "its runtime is out of memory",
@@ -187,6 +217,16 @@ KNOWN_ERRORS = {
         "its database lacks something that it expects",
         "correct the name, or create it, for example by running the migrations",
     ),
+    "extension": KnownError(
+        r"extension \S+ is not available|(?i:could not open extension control file)",
+        "its PostgreSQL server lacks an extension",
+        "run that server from an image that has the extension",
+    ),
+    "database_file": KnownError(
+        r"unable to open database file|attempt to write a readonly database",
+        "it cannot create or write its SQLite file",
+        "mount a volume that its user may write at the directory of that file",
+    ),
     "data_version": KnownError(
         r"(?i)files are incompatible|was initialized by|can't handle RDB format|cannot (be )?downgrade",
         "another version has written its data",
@@ -200,7 +240,8 @@ KNOWN_ERRORS = {
     ),
     "url": KnownError(
         r"(?i)invalid (URL|dsn|percent-encoded)|could not parse \w+ URL|URISyntaxException|MalformedURL"
-        r"|translate host name \S+[@:/]",
+        r"|translate host name \S+[@:/]|too many colons|connecting to [a-z][\w.-]*:(//\S+|\d+):\d"
+        r"|(ENOTFOUND|EAI_AGAIN|UnknownHostException:) [\w.-]+:(\d|//)",
         "it cannot parse a URL or a host name",
         "percent-encode special characters in a URL's password; give a host without a scheme or port",
     ),
@@ -208,6 +249,11 @@ KNOWN_ERRORS = {
         r"(?i)(unable|failed) to (lock|(obtain|acquire) .{0,20}lock)|database is locked|lock file .{1,200} exists",
         "another process holds the lock on its data",
         "run one pod per volume, with the strategy Recreate or a StatefulSet; if there is only one, remove the lock",
+    ),
+    "key_format": KnownError(
+        r"(?i)PEM routines|failed to find any PEM data|\bPEM lib\b|(unrecognized|invalid) keystore format",
+        "a certificate, key or keystore has the wrong format",
+        "check that file in its Secret: it may be cut off, or encoded in base64 twice",
     ),
     "expired_certificate": KnownError(
         r"(?i)certificate (has |is )?expired|CERT_HAS_EXPIRED",
@@ -243,7 +289,7 @@ KNOWN_ERRORS = {
     ),
     "option": KnownError(
         r"(?i)(unknown|unrecognized|invalid|illegal) (flag|option|arguments?|command)\b|flag provided but not defined"
-        r"|invalid \w+ heap size|unrecognized VM option|bad option:",
+        r"|invalid \w+ heap size|unrecognized VM option|bad option:|heap size set to a larger",
         "its program rejects an argument",
         "correct the container's command and args, or the variable with its options",
     ),
@@ -270,6 +316,11 @@ KNOWN_ERRORS = {
         "it waits for other members of its cluster",
         "start all members; a StatefulSet needs podManagementPolicy: Parallel for that",
     ),
+    "proxy": KnownError(
+        r"ProxyError|proxyconnect tcp|(?i:unable to tunnel through proxy|CONNECT tunnel failed)",
+        "its request goes to an HTTP proxy, and fails there",
+        "add the cluster's Services and addresses to NO_PROXY, or correct HTTP_PROXY and HTTPS_PROXY",
+    ),
     "api_server": KnownError(
         r"https://(?!127\.)[\d.]{5,11}\.1:443/(api|version).{0,300}(i/o timeout|no route to host)",
         "it cannot reach the Service of the API server",
@@ -279,7 +330,7 @@ KNOWN_ERRORS = {
         r"(?i)connection (refused|reset|timed out)|ECONN(REFUSED|RESET)|ETIMEDOUT|i/o timeout|download timed out"
         r"|no such host|ENOTFOUND|EAI_AGAIN|NXDOMAIN|bad address|name resolution|service not known|unknown ?host"
         r"|(not|n't|to) (resolve|connect|translate host|reach)|is unreachable|no route to host|host not found"
-        r"|:\d+ refused|server on socket|connect timed out|timeout expired",
+        r"|:\d+ refused|server on socket|connect timed out|timeout expired|no address associated",
         "it cannot reach a server",
         "check the address in that line, and that the server runs and is reachable from the pod",
     ),
@@ -314,7 +365,9 @@ async def failure_of(container: Container, view: View) -> Failure | None:
     if not view.is_scan or not container.status.get("ready"):
         return failure
     # Healthy programs log an error now and then, and those of the platform do so all the time.
-    signs = (bool(failure.known), len(log.recent_errors()) >= REPEATED)
+    # The latter also poll for the kinds of optional add-ons.
+    is_optional = failure.known == "kind" and is_platform(container.pod)
+    signs = (bool(failure.known) and not is_optional, len(log.recent_errors()) >= REPEATED)
     return failure if (all(signs) if is_platform(container.pod) else any(signs)) else None
 
 
@@ -325,6 +378,8 @@ def _explain_exit(log: Log) -> Failure:
         # Java names the server only in the exception that wraps the cause.
         wrapping = (recognized(log.source, [each]) for each in lines if re.search(_PORT, each))
         return next((each for each in wrapping if each.known == "connection"), failure)
+    if failure.known == "option":  # a parser that has stumbled also rejects the options that follow
+        return next(one for each in reversed(lines) if (one := recognized(log.source, [each])).known == "option")
     if failure.known == "url" and (unset := log.search(_PATTERNS["undefined"])):
         failure = recognized(log.source, [unset.string])
     if failure.known in ("", "undefined") and (name := _find_setting(failure.line, log)):
