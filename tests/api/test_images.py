@@ -28,4 +28,6 @@ def test_invalid_reference_is_rejected(name):
 
 def test_only_the_latest_tag_defaults_to_pull_always():
     assert default_pull_policy("a") == default_pull_policy("a:latest") == "Always"
+    assert default_pull_policy("registry:5000/a") == default_pull_policy(f"a:latest@{_DIGEST}") == "Always"
+    assert default_pull_policy("a:latest-1") == default_pull_policy("UPPER") == "IfNotPresent"
     assert default_pull_policy("a:1") == default_pull_policy(f"a@{_DIGEST}") == "IfNotPresent"

@@ -6,6 +6,7 @@ Gated fields of pod groups and those that are new in the preview are rejected in
 compared with upstream there.
 """
 
+import dataclasses
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from typing import Any
@@ -21,6 +22,7 @@ from kajitori.upstream.gates import gates
 
 _EACH = "*"
 """In a path, every item of a list or value of a map."""
+_NOTHING: Object = {}
 _POD_SPEC = "io.k8s.api.core.v1.PodSpec"
 _NOT_DROPPED = (
     "io.k8s.api.core.v1.ContainerStatus.stopSignal",  # upstream keeps it
@@ -29,20 +31,50 @@ _NOT_DROPPED = (
     "io.k8s.api.core.v1.TypedObjectReference.namespace",  # a claim loses the whole reference; see `defaults.volumes`
 )
 _Path = tuple[str, ...]
+_Use = tuple[str, Object, str]
+"""A gate, an object that has one of its fields, and that field's name."""
+
+
+@dataclasses.dataclass(slots=True)
+class _Tree:
+    """The paths that lead to gated fields. `gate` is set where one ends."""
+
+    gate: str = ""
+    below: dict[str, "_Tree"] = dataclasses.field(default_factory=dict)
 
 
 def drop_gated_fields(resource: Resource, new: Object, old: Object | None = None) -> None:
     """Changes `new`. An update keeps a feature that the stored object already uses."""
     definition = (resource.stored_as or resource).definition
-    for paths in _dropped_paths(definition):
-        found = [(holder, path[-1]) for path in paths for holder in _holders(new, path)]
-        if found and not (old and any(_holders(old, path) for path in paths)):
-            for holder, name in found:
+    tree, found = _dropped_fields(definition), list[_Use]()
+    _find_uses(tree, new, old or _NOTHING, found)
+    if found:
+        stored: list[_Use] = []
+        _find_uses(tree, old or _NOTHING, _NOTHING, stored)
+        kept = {gate for gate, _, _ in stored}
+        for gate, holder, name in found:
+            if gate not in kept:
                 holder.pop(name, None)
     for gate, path in _pod_spec_drops(definition):
         if not (old and any(DROPS[gate](deepcopy(spec)) for spec in _holders(old, path))):
             for spec in _holders(new, path):
                 DROPS[gate](spec)
+
+
+def _find_uses(tree: _Tree, value: Any, stored: Object, found: list[_Use]) -> None:
+    """Visits only the fields that are present, and none that `value` shares with `stored`."""
+    if (each := tree.below.get(_EACH)) is not None:
+        for item in value.values() if isinstance(value, dict) else value:
+            if item:
+                _find_uses(each, item, _NOTHING, found)
+        return
+    for name, below in tree.below.items():
+        if name not in value or (name in stored and value[name] is stored[name]):
+            continue
+        if below.gate:
+            found.append((below.gate, value, name))
+        if below.below and value[name]:
+            _find_uses(below, value[name], _NOTHING, found)
 
 
 def unsupported_fields(resource: Resource, new: Object, old: Object | None = None) -> list[FieldError]:
@@ -91,13 +123,15 @@ def _rejected() -> frozenset[str]:
 
 
 @per_features
-def _dropped_paths(definition: str) -> tuple[tuple[_Path, ...], ...]:
-    """One tuple of paths for each gate."""
-    found: dict[str, list[_Path]] = {}
+def _dropped_fields(definition: str) -> _Tree:
+    root = _Tree()
     for field, path in _fields(definition):
         if field in _disabled() and field not in _rejected():
-            found.setdefault(_disabled()[field], []).append(path)
-    return tuple(map(tuple, found.values()))
+            tree = root
+            for step in path:
+                tree = tree.below.setdefault(step, _Tree())
+            tree.gate = _disabled()[field]
+    return root
 
 
 @per_features

@@ -129,7 +129,8 @@ def pod_spec(path: str, spec: Object, pod_name: str = "") -> Errors:
         kind = gate.get("conditionType") or ""
         yield from must(f"{at}.conditionType", kind, label_key_errors(kind))
     yield from scheduling_gates(path, spec)
-    yield from spreading(path, spec)
+    if "topologySpreadConstraints" in spec:
+        yield from spreading(path, spec)
     yield from _host_users(path, spec)
     yield from _host_name(f"{path}.hostnameOverride", spec)
     yield from when_given(f"{path}.serviceAccountName", spec.get("serviceAccountName"), subdomain_errors)

@@ -47,8 +47,8 @@ def full_repository(name: str) -> str:
 
 def default_pull_policy(name: str) -> str:
     """`Always` for a name whose image changes (`latest`, or no tag at all), `IfNotPresent` for a fixed one."""
-    image = parse_image(name)
-    if image is None:
+    is_pinned = ":" in name.rpartition("/")[2] and ":latest" not in name
+    if is_pinned or (image := parse_image(name)) is None:
         return "IfNotPresent"
     moving = image.tag == "latest" or not (image.tag or image.digest)
     return "Always" if moving else "IfNotPresent"

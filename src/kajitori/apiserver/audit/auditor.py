@@ -95,8 +95,6 @@ class RequestTrail:
         self._started = False
         self._over = False
         self._understood = False
-        # A client may choose the ID of its request.
-        self.audit_id = request.headers.get(_HEADER, "") or new_uid(auditor.rng)
         self.annotations: dict[str, str] = {}
 
     @property
@@ -156,7 +154,7 @@ class RequestTrail:
         if response is CONNECTION_TAKEN:
             self._complete(Stage(COMPLETE, self._auditor.clock.now(), 101))
             return response
-        named = replace(response, headers=(*response.headers, ("Audit-Id", self.audit_id)))
+        named = replace(response, headers=(*response.headers, ("Audit-Id", self._facts.audit_id)))
         if named.stream is None and named.source is None:
             if is_long_running(info) and not (self._started or self._over):
                 self._put(self._responded(STARTED, response))
@@ -195,7 +193,7 @@ class RequestTrail:
         kept = decision.level >= Level.REQUEST and asked.is_resource and asked.verb == "patch"
         uri = request.raw_path or request.path
         return EventData(
-            self.audit_id,
+            request.headers.get(_HEADER, "") or new_uid(self._auditor.rng),  # a client may choose the ID
             asked,
             decision,
             f"{uri}?{request.query.text}" if request.query.text else uri,

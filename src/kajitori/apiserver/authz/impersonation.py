@@ -12,7 +12,7 @@ _USER, _GROUP, _UID, _EXTRA = "impersonate-user", "impersonate-group", "imperson
 
 def asks_to_impersonate(headers: Mapping[str, str]) -> bool:
     """Whether a request has impersonation headers. This must be cheap, because it runs for every request."""
-    return _USER in headers or any(name.startswith("impersonate-") for name in headers)
+    return _USER in headers or "\nimpersonate-" in "\n".join(("", *headers))
 
 
 async def impersonated(asked: Attributes, headers: Mapping[str, str], authorizer: Authorizer) -> tuple[User, str]:
