@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from kajitori.api.meta import Object, labels_of, namespace_of
 from kajitori.api.selectors import IN, LabelSelector, from_label_selector
+from kajitori.api.selectors.indexes import required_labels
 from kajitori.client.informer import Informer
 
 _BY_LABEL, _BY_KEYS, _BY_VALUES = "label", "selector-keys", "selector-values"
@@ -27,18 +28,22 @@ class LabelMatches:
             )
 
     def pods(self, namespace: str, selector: LabelSelector) -> list[Object]:
-        self._pods.add_index(_BY_LABEL, _labels)  # only now, so that a cluster without such objects does not pay for it
-        choices = [
-            [f"{namespace} {each.key}={value}" for value in each.values]
-            for each in selector.requirements
-            if each.operator == IN
-        ]
-        if choices:
-            rarest = min(choices, key=lambda values: sum(self._pods.count_by_index(_BY_LABEL, each) for each in values))
-            candidates = [pod for value in rarest for pod in self._pods.by_index(_BY_LABEL, value)]
-        else:
-            candidates = [] if selector.nothing else self._pods.list(namespace)
-        return [pod for pod in candidates if selector.matches(labels_of(pod))]
+        return selected_pods(self._pods, namespace, selector)
+
+
+def selected_pods(pods: Informer, namespace: str, selector: LabelSelector) -> list[Object]:
+    pods.add_index(_BY_LABEL, _labels)  # only now, so that a cluster without such objects does not pay for it
+    choices = [
+        [f"{namespace} {each.key}={value}" for value in each.values]
+        for each in selector.requirements
+        if each.operator == IN
+    ]
+    if choices:
+        rarest = min(choices, key=lambda values: sum(pods.count_by_index(_BY_LABEL, each) for each in values))
+        candidates = [pod for value in rarest for pod in pods.by_index(_BY_LABEL, value)]
+    else:
+        candidates = [] if selector.nothing else pods.list(namespace)
+    return [pod for pod in candidates if selector.matches(labels_of(pod))]
 
 
 def selector_of(obj: Object) -> LabelSelector:
@@ -49,17 +54,11 @@ def _labels(pod: Object) -> list[str]:
     return [f"{namespace_of(pod)} {key}={value}" for key, value in labels_of(pod).items()]
 
 
-def _needed(obj: Object) -> list[dict[str, str]]:
-    """Sets of labels, of which a selected pod has one."""
-    named = [each for each in selector_of(obj).requirements if each.operator == IN]
-    fixed = {each.key: each.values[0] for each in named if len(each.values) == 1}
-    varying = next((each for each in named if each.key not in fixed), None)
-    return [fixed | {varying.key: value} for value in varying.values] if varying else [fixed]
-
-
 def _keys(obj: Object) -> list[str]:
-    return [" ".join(labels) for labels in _needed(obj)[:1]]
+    return [" ".join(labels) for labels in required_labels(selector_of(obj))[:1]]
 
 
 def _values(obj: Object) -> list[str]:
-    return [" ".join([namespace_of(obj), *map("=".join, labels.items())]) for labels in _needed(obj)]
+    return [
+        " ".join([namespace_of(obj), *map("=".join, labels.items())]) for labels in required_labels(selector_of(obj))
+    ]

@@ -205,6 +205,24 @@ def test_two_budgets_for_a_pod_are_an_error() -> None:
         world.evict()
 
 
+def test_evictions_follow_changed_and_deleted_budgets() -> None:
+    world = World()
+    world.objects.put(core.POD, pod())
+    world.budget("a")
+    with pytest.raises(TooManyRequests):
+        world.evict()
+    world.budget("b")
+    with pytest.raises(InternalError):
+        world.evict()
+    changed = asyncio.run(world.objects.get(policy.POD_DISRUPTION_BUDGET, "a", "default"))
+    changed["spec"]["selector"] = {"matchExpressions": [{"key": "app", "operator": "In", "values": ["not a value"]}]}
+    world.objects.put(policy.POD_DISRUPTION_BUDGET, changed)
+    with pytest.raises(TooManyRequests):
+        world.evict()
+    asyncio.run(world.objects.delete(policy.POD_DISRUPTION_BUDGET, "b", "default"))
+    assert world.evict()["status"] == "Success"
+
+
 def test_token_request_binds_to_the_pod() -> None:
     world = World()
     account = world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})

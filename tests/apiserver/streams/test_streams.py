@@ -259,6 +259,9 @@ def test_metrics_come_from_the_kubelets(tmp_path: Path) -> None:
             responding(b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(summary), summary))
         ):
             none = await ask("pods", namespace="default", label_selector="app=other")
+            for label, count in (("other", 1), ("web", 0)):
+                world.objects.put(core.POD, {**pod, "metadata": {**pod["metadata"], "labels": {"app": label}}})
+                assert len((await ask("pods", namespace="default", label_selector="app=other"))["items"]) == count
             return await ask("nodes"), await ask("pods", namespace="default", label_selector="app=web"), none
 
     nodes, pods, none = asyncio.run(scenario())

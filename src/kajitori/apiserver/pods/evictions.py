@@ -4,10 +4,11 @@ from collections.abc import Mapping
 
 from kajitori.api.errors import BadRequest, Forbidden, InternalError, TooManyRequests
 from kajitori.api.kinds import core, policy
-from kajitori.api.meta import Object, is_deleting, labels_of, name_of, set_condition, uid_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, set_condition, uid_of
 from kajitori.api.objects.pods import is_ready, phase
 from kajitori.api.resource import Resource
-from kajitori.api.selectors import from_label_selector
+from kajitori.api.selectors import NOTHING, LabelSelector, from_label_selector
+from kajitori.api.selectors.indexes import SelectorIndex
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.requests.interfaces import Objects
@@ -16,6 +17,7 @@ from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import is_dry_run, only, read_part, success
 from kajitori.kit.clock import Clock
+from kajitori.kit.once import once
 
 EVICTION = Resource(
     group="policy", version="v1", kind="Eviction", plural="evictions", definition="io.k8s.api.policy.v1.Eviction"
@@ -52,24 +54,33 @@ class Evictions:
     async def _spend(self, pod: Object, dry_run: bool) -> None:
         """Takes one disruption from the pod's budget, if it has one. Raises TooManyRequests if none is left."""
         namespace = pod["metadata"]["namespace"]
-        budgets = [
-            budget
-            for budget in self._objects.cached_list(policy.POD_DISRUPTION_BUDGET, namespace)
-            if from_label_selector((budget.get("spec") or {}).get("selector")).matches(labels_of(pod))
-        ]
+        budgets = self._budgets.selecting(namespace, labels_of(pod))
         if len(budgets) > 1:
             raise InternalError(_TWO_BUDGETS)
-        for budget in budgets:
+        for _, name in budgets:
             now = timestamp(self._clock.now())
 
             def change(found: Object, now: str = now) -> Object:
                 return found if _may_go_unhealthy(pod, found) else spend(found, name_of(pod), now)
 
-            name = name_of(budget)
             if dry_run:
                 change(await self._objects.get(policy.POD_DISRUPTION_BUDGET, name, namespace))
             else:
                 await self._objects.update(policy.POD_DISRUPTION_BUDGET, name, namespace, change)
+
+    @once
+    def _budgets(self) -> SelectorIndex[ObjectKey]:
+        index = SelectorIndex[ObjectKey]()
+
+        def follow(change: str, budget: Object) -> None:
+            key = key_of(budget)
+            if change == "DELETED":
+                index.drop(key)
+            else:
+                index.put(key, key.namespace, _selector_of(budget))
+
+        self._objects.subscribe(policy.POD_DISRUPTION_BUDGET, follow)
+        return index
 
     async def _delete(self, pod: Object, options: Object, origin: Origin) -> None:
         name, namespace = name_of(pod), pod["metadata"]["namespace"]
@@ -96,6 +107,14 @@ class Evictions:
             grace_period_s=options.get("gracePeriodSeconds"),
             origin=origin,
         )
+
+
+def _selector_of(budget: Object) -> LabelSelector:
+    """One that cannot be parsed selects nothing, as upstream."""
+    try:
+        return from_label_selector((budget.get("spec") or {}).get("selector"))
+    except BadRequest:
+        return NOTHING
 
 
 def _check_node(context: RequestContext, pod: Object) -> None:

@@ -4,10 +4,11 @@ from collections.abc import Iterator, Mapping
 
 from kajitori.api.errors import NotFound, ServiceUnavailable
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of, uid_of
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.resource import Resource
-from kajitori.api.selectors import parse_label_selector
+from kajitori.api.selectors import LabelSelector, parse_label_selector
+from kajitori.api.selectors.indexes import LabelIndex
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.response import Response
@@ -15,6 +16,7 @@ from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContex
 from kajitori.apiserver.rest.unstored import only, respond
 from kajitori.apiserver.streams.node_measurements import Measuring, NodeMeasurements
 from kajitori.kit.clock import Clock
+from kajitori.kit.once import once
 
 GROUP, VERSION = "metrics.k8s.io", "v1beta1"
 # The time over which a kubelet averages CPU usage.
@@ -54,7 +56,7 @@ class ResourceMetrics:
         if context.name:
             pods = [await self._objects.get(core.POD, context.name, context.namespace)]
         else:
-            pods = list(self._objects.cached_list(core.POD, context.namespace))
+            pods = self._candidates(context.namespace, parse_label_selector(context.attributes.label_selector))
         chosen = [pod for pod in _selected(pods, context) if node_name(pod)]
         measured = await self._measurements.get(map(node_name, chosen))
         items = []
@@ -63,6 +65,23 @@ class ResourceMetrics:
             if found and (containers := list(_containers(found.pods.get(uid_of(pod), {})))):
                 items.append(self._metrics("PodMetrics", pod, found.at_s, {"containers": containers}))
         return self._respond(context, POD_METRICS, items)
+
+    def _candidates(self, namespace: str, selector: LabelSelector) -> list[Object]:
+        """Pods, among which are all selected ones. The first query of an autoscaler's form creates the index."""
+        names = self._pod_labels.candidates(namespace, selector) if namespace and not selector.empty else None
+        if names is None:
+            return list(self._objects.cached_list(core.POD, namespace))
+        return [pod for name in names if (pod := self._objects.cached(core.POD, name, namespace))]
+
+    @once
+    def _pod_labels(self) -> LabelIndex:
+        index = LabelIndex()
+
+        def follow(change: str, pod: Object) -> None:
+            index.put(namespace_of(pod), name_of(pod), {} if change == "DELETED" else labels_of(pod))
+
+        self._objects.subscribe(core.POD, follow)
+        return index
 
     def _node(self, name: str) -> Object:
         node = self._objects.cached(core.NODE, name)

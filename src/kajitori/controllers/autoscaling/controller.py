@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from kajitori.api.errors import BadRequest, Conflict, StatusError
 from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, ObjectKey, condition_is, labels_of, name_of, namespace_of, set_condition
+from kajitori.api.meta import Object, ObjectKey, condition_is, name_of, namespace_of, set_condition
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
@@ -19,6 +19,7 @@ from kajitori.controllers.autoscaling.replicas import ReplicaInputs, Tolerances
 from kajitori.controllers.autoscaling.sources import MetricSources
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
+from kajitori.controllers.label_matches import selected_pods
 from kajitori.upstream.features import enabled
 
 SCALED_TO_ZERO = "ScaledToZero"
@@ -168,7 +169,7 @@ class HorizontalPodAutoscalerController(Controller):
             raise round_.rejection(
                 "InvalidSelector", f"couldn't convert selector into a corresponding internal selector object: {error}"
             ) from None
-        pods = [pod for pod in self.pods.list(key.namespace) if selector.matches(labels_of(pod))]
+        pods = selected_pods(self.pods, key.namespace, selector)
         self._overlap.put(key, selector)
         if len(others := self._overlap.of(key.namespace, pods)) > 1:
             names = " ".join(f"{{{other.name} {other.namespace}}}" for other in others)

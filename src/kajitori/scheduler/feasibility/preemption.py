@@ -7,13 +7,14 @@ as possible, disruption budgets broken only when there is no other way.
 import random
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 import numpy as np
 from numpy.typing import NDArray
 
 from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.selectors import LabelSelector, from_label_selector
+from kajitori.api.selectors.indexes import SelectorIndex
 from kajitori.kit.once import once
 from kajitori.scheduler.feasibility.filtering import availability, away, nominated_before, placed
 from kajitori.scheduler.feasibility.resource_fit import FreeResources, free_resources
@@ -48,14 +49,6 @@ class Budget:
     selector: LabelSelector
     allowed: int
     released: frozenset[str]
-
-    def covers(self, pod: PodView) -> bool:
-        return (
-            self.namespace == pod.namespace
-            and not self.selector.empty
-            and self.selector.matches(pod.labels)
-            and pod.name not in self.released
-        )
 
 
 def budget_of(document: Object) -> Budget:
@@ -105,6 +98,15 @@ class _Search:
     @once
     def _free(self) -> FreeResources | None:
         return free_resources(self.profile.filters, self.pod, self.cluster)
+
+    @once
+    def _selectors(self) -> SelectorIndex[int]:
+        """By the position in `budgets`. As in upstream's scheduler, an empty selector covers no pod."""
+        index = SelectorIndex[int]()
+        for number, budget in enumerate(self.budgets):
+            if not budget.selector.empty:
+                index.put(number, budget.namespace, budget.selector)
+        return index
 
     def candidates(self, rows: Rows) -> Iterator[_Candidate]:
         """Nodes with nominated pods come last: in a burst of preemptions there are many, and they rarely help.
@@ -188,14 +190,15 @@ class _Search:
         """Divides pods into those whose eviction would break a budget, and the others."""
         if not self.budgets:
             return [], list(pods)
-        budgets = [replace(budget) for budget in self.budgets]
+        spent = Counter[int]()
         violating: list[PodView] = []
         harmless: list[PodView] = []
         for pod in pods:
-            covering = [budget for budget in budgets if pod.labels and budget.covers(pod)]
-            for budget in covering:
-                budget.allowed -= 1
-            (violating if any(budget.allowed < 0 for budget in covering) else harmless).append(pod)
+            selecting = self._selectors.selecting(pod.namespace, pod.labels) if pod.labels else ()
+            covering = [number for number in selecting if pod.name not in self.budgets[number].released]
+            spent.update(covering)
+            is_violating = any(spent[number] > self.budgets[number].allowed for number in covering)
+            (violating if is_violating else harmless).append(pod)
         return violating, harmless
 
 
