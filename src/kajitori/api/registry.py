@@ -79,6 +79,7 @@ class Registry:
     def __init__(self, resources: Iterable[Resource] | None = None) -> None:
         self._by_path: dict[tuple[str, str, str], Resource] = {}
         self._by_kind: dict[tuple[str, str, str], Resource] = {}
+        self._by_group: dict[str, dict[tuple[str, str], Resource]] = {}
         self.changes = 0
         """Increases with every kind that comes or goes."""
         self.on_delete: list[Callable[[str, str], None]] = []
@@ -94,11 +95,19 @@ class Registry:
         self.changes += 1
         self._by_path[resource.group, resource.version, resource.plural] = resource
         self._by_kind[resource.group, resource.version, resource.kind] = resource
+        self._by_group.setdefault(resource.group, {})[resource.version, resource.plural] = resource
 
     def remove(self, resource: Resource) -> None:
         self.changes += 1
         self._by_path.pop((resource.group, resource.version, resource.plural), None)
         self._by_kind.pop((resource.group, resource.version, resource.kind), None)
+        of_group = self._by_group.get(resource.group, {})
+        if of_group.pop((resource.version, resource.plural), None) and not of_group:
+            del self._by_group[resource.group]
+
+    def by_group(self, group: str) -> list[Resource]:
+        """The kinds of an API group, in all its versions."""
+        return list(self._by_group.get(group, {}).values())
 
     def by_path(self, group: str, version: str, plural: str) -> Resource | None:
         return self._by_path.get((group, version, plural))

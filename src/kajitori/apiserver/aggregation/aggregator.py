@@ -22,6 +22,7 @@ from kajitori.apiserver.aggregation.priorities import ALWAYS, ON_START, Priority
 from kajitori.apiserver.aggregation.proxying import Proxy
 from kajitori.apiserver.aggregation.registration import Action, Step, built_in, of_definitions, plan, retired
 from kajitori.apiserver.aggregation.remote import GroupVersion, Remote
+from kajitori.apiserver.requests.group_index import GroupIndex
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.types import Handler
 from kajitori.apiserver.streams.service_addresses import ServiceAddresses
@@ -73,7 +74,11 @@ class Aggregation:
         self._running = False
         self.handlers: dict[GroupVersion, Handler] = {}
         self._stop_looking: list[Callable[[], None]] = []
+        self._crds_by_group = GroupIndex(objects, CUSTOM_RESOURCE_DEFINITION)
+        self._services_by_group = GroupIndex(objects, API_SERVICE)
         self._unsubscribe = [
+            self._crds_by_group.stop,
+            self._services_by_group.stop,
             objects.subscribe(API_SERVICE, self._service_changed),
             objects.subscribe(CUSTOM_RESOURCE_DEFINITION, lambda _, crd: self._queue_group(crd)),
         ]
@@ -152,12 +157,10 @@ class Aggregation:
 
     async def _sync_changed_groups(self) -> None:
         groups, self._changed_groups = self._changed_groups, set()
-
-        def is_changed(obj: Object) -> bool:
-            return groups is None or obj["spec"].get("group", "") in groups
-
-        definitions = filter(is_changed, self._objects.cached_list(CUSTOM_RESOURCE_DEFINITION))
-        services = {name: service for name, service in self._services.items() if is_changed(service)}
+        if groups is None:
+            groups = self._crds_by_group.groups() | self._services_by_group.groups()
+        definitions = [each for group in sorted(groups) for each in self._crds_by_group.of(group)]
+        services = {name_of(each): each for group in sorted(groups) for each in self._services_by_group.of(group)}
         await self._do(plan(of_definitions(definitions), services, ALWAYS))
         await self._mark_local_available(services)
 

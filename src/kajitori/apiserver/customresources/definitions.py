@@ -32,6 +32,7 @@ from kajitori.apiserver.customresources.conversion_cache import Memory, Shown
 from kajitori.apiserver.customresources.definition_status import status_of
 from kajitori.apiserver.customresources.included import install, is_untouched
 from kajitori.apiserver.customresources.kinds import Kinds, kinds_of, schemas_of
+from kajitori.apiserver.requests.group_index import GroupIndex
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.store import documents
@@ -92,10 +93,12 @@ class CustomResourceDefinitions(RestHooks):
         self._fallbacks = {name_of(each): each for each in fallbacks}
         for name in self._fallbacks:
             self._fall_back(name)
+        self._by_group = GroupIndex(objects, CRD)
         self._unsubscribe = objects.subscribe(CRD, self._changed)
 
     def stop(self) -> None:
         self._unsubscribe()
+        self._by_group.stop()
         for unsubscribe in self._leaving.values():
             unsubscribe()
 
@@ -168,7 +171,7 @@ class CustomResourceDefinitions(RestHooks):
 
     def _accept(self, definition: Object) -> None:
         """Decides which names are accepted, and writes the conditions."""
-        definition["status"] = status_of(definition, self._objects.cached_list(CRD), self._now())
+        definition["status"] = status_of(definition, self._by_group.of(definition["spec"]["group"]), self._now())
         if (rejected := condition_of(definition, "NamesAccepted")) is not None and rejected["status"] != "True":
             log.info("CustomResourceDefinition %s: %s", name_of(definition), rejected["message"])
 
@@ -312,7 +315,7 @@ class CustomResourceDefinitions(RestHooks):
         definition = self._objects.cached(CRD, name)
         if definition is None or is_deleting(definition):
             return
-        others = list(self._objects.cached_list(CRD))
+        others = self._by_group.of(definition["spec"]["group"])
         if status_of(definition, others, self._now()) == definition.get("status"):
             return
 

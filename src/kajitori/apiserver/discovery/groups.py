@@ -41,8 +41,6 @@ class _Known:
     kinds: int
     others: Mapping[tuple[str, str], Object]
     services: int
-    resources: dict[str, dict[str, list[Resource]]]
-    """The kinds by group and version. The versions of other servers may have none."""
     groups: dict[str, list[str]] | None = None
     """Sorted on first use."""
     responses: BoundedCache[tuple[str, Accepted], tuple[str, bytes]] = field(
@@ -69,25 +67,23 @@ class Discovery:
         the first group that knows a short name."""
         known = self._known()
         if known.groups is None:
-            found = known.resources
+            names = {*(resource.group for resource in self._registry), *(group for group, _ in known.others)}
+            found = {group: self._versions(group) for group in names}
             ordered = sorted(found, key=lambda group: (-max(self.priority(group, v)[0] for v in found[group]), group))
-            known.groups = {group: self._versions(group) for group in ordered}
+            known.groups = {group: found[group] for group in ordered}
         return known.groups
 
     def _known(self) -> _Known:
         kinds, others, services = self._registry.changes, self.others(), self.changes()
         last = self._last
         if last is None or (last.kinds, last.services) != (kinds, services) or not _same(last.others, others):
-            resources: dict[str, dict[str, list[Resource]]] = {}
-            for resource in self._registry:
-                resources.setdefault(resource.group, {}).setdefault(resource.version, []).append(resource)
-            for group, version in others:
-                resources.setdefault(group, {}).setdefault(version, [])
-            last = self._last = _Known(kinds, others, services, resources)
+            last = self._last = _Known(kinds, others, services)
         return last
 
     def _versions(self, group: str) -> list[str]:
-        return sorted(self._known().resources.get(group, ()), key=partial(self._rank, group), reverse=True)
+        own = [resource.version for resource in self._registry.by_group(group)]
+        others = [version for other, version in self._known().others if other == group]
+        return sorted(dict.fromkeys(own + others), key=partial(self._rank, group), reverse=True)
 
     def paths(self) -> Iterator[str]:
         for group, versions in self.groups().items():
@@ -99,7 +95,7 @@ class Discovery:
         return self.priority(group, version)[1], version_rank(version)
 
     def _resources(self, group: str, version: str) -> list[Resource]:
-        return self._known().resources.get(group, {}).get(version, [])
+        return [resource for resource in self._registry.by_group(group) if resource.version == version]
 
     # The documents
 
