@@ -93,6 +93,9 @@ def test_containers_outlive_a_killed_supervisor_and_purge_leaves_nothing(alone: 
     eventually(lambda: alone.status()["healthy"], "a healthy cluster")
     assert containers(alone) == before
     assert alone.serves()
+    alone.kajitori("restart", "--apiserver-processes=2")
+    eventually(lambda: alone.status()["healthy"], "a healthy cluster with two API server processes")
+    assert containers(alone) == before
     alone.kajitori("node", "remove", "--force", "node-2")
     alone.down("--purge")
     assert alone.traces() == NOTHING

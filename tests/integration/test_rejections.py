@@ -107,6 +107,18 @@ def test_purge_after_a_killed_supervisor_leaves_nothing(plane: ControlPlane) -> 
     assert not any(runs(pid) for pid in parts)
 
 
+def test_restart_changes_the_number_of_api_server_processes(plane: ControlPlane) -> None:
+    plane.start("--max-requests-inflight=1", "--max-mutating-requests-inflight=1", "--disable=controllers,scheduler")
+    supervisor = plane.supervisor
+    assert "each process needs a seat" in plane.rejection("restart", "--apiserver-processes=3")
+    assert plane.supervisor == supervisor
+    for count, workers in ((2, ["apiserver-1", "apiserver-2"]), (1, [])):
+        before = [part["pid"] for part in plane.status()["parts"]]
+        plane.kajitori("restart", f"--apiserver-processes={count}")
+        assert [part["name"] for part in plane.status()["parts"] if part["running"]] == ["apiserver", *workers]
+        assert not any(runs(pid) for pid in before)
+
+
 def test_in_the_foreground_a_signal_stops_everything(plane: ControlPlane) -> None:
     command = ["kajitori", *plane.options, "--wait"]
     with subprocess.Popen(command, env=plane.environment, stderr=subprocess.PIPE, text=True) as foreground:

@@ -51,6 +51,8 @@ class ClusterStatus:
     """None on a machine that has nothing to back up."""
     data: str = "ok"
     """Otherwise, what the data directory has lost."""
+    saturation: str = ""
+    """The API server's processes that use a whole core, and the remedy. The cluster is still healthy."""
 
     @property
     def healthy(self) -> bool:

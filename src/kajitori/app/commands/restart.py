@@ -11,7 +11,7 @@ from kajitori import __version__
 from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.preflight import check_host, check_settings
-from kajitori.app.commands.up import up
+from kajitori.app.commands.up import require_system, up, wanted_record
 from kajitori.app.wiring.version_skew import reject_skew
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
@@ -33,13 +33,16 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
             "it from there"
         )
     # A check that fails after the stop would leave the machine down.
+    options = UpOptions(data_dir=data_dir, given=given, detach=True, wait=True)
+    wanted = wanted_record(layout, record, options)
+    require_system(wanted)
     reject_lost_state(layout, record)
-    check_settings(layout, record)
+    check_settings(layout, wanted)
     check_host(layout, record)
     reject_skew(layout, record)
     stop_supervisor(layout, record)
     progress(f"restarting with Kajitori {__version__}")
-    up(UpOptions(data_dir=data_dir, given=given, detach=True, wait=True))
+    up(options)
 
 
 def _is_in_foreground(layout: Layout) -> bool:

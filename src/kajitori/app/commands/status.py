@@ -19,6 +19,7 @@ from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, require_record
 from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
+from kajitori.cluster.host.saturation import describe_saturation, find_saturated
 from kajitori.cluster.reports import BackupStatus, ClusterStatus, ComponentStatus
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.errors import CommandError
@@ -35,6 +36,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         after = names.index("apiserver") + 1
         names[after:after] = workers
     components = [_component_status(layout, name) for name in names]
+    serving = {each.name: each.pid for each in components if each.running and each.name in (workers or ["apiserver"])}
     api, nodes = asyncio.run(ask_api(layout)) if running else ("stopped", {})
     for name in record.node_names:
         nodes.setdefault(name, "unknown")
@@ -63,6 +65,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         {name: name in features.enabled_gates() for name in sorted(features.switched)},
         backup=_backup_status(layout, record) if can_back_up(record) else None,
         data=_data_status(layout, record),
+        saturation=describe_saturation(asyncio.run(find_saturated(serving, SystemClock())), record),
     )
 
 

@@ -80,8 +80,8 @@ def _up(layout: Layout, options: UpOptions, *, in_place: bool) -> None:
     if options.service is not None:
         _change_service(layout, wanted=options.service)
     before = stored_record(layout)
-    record = _wanted_record(layout, before, options)
-    _require_system(record)
+    record = wanted_record(layout, before, options)
+    require_system(record)
     if before is not None and is_running(layout) and record.node_numbers != before.node_numbers:
         from kajitori.app.commands.nodes import change_nodes
 
@@ -109,7 +109,7 @@ def _up_from(layout: Layout, source: str, options: UpOptions) -> None:
     if options.service:
         Service(layout).reject_impossible()
     record = as_copy(record_of(options, ClusterRecord()))
-    _require_system(record)
+    require_system(record)
     record = _as_one_of_several(layout, record, options)
     _check(layout, record)
     use(features_of((), record))
@@ -120,7 +120,7 @@ def _up_from(layout: Layout, source: str, options: UpOptions) -> None:
     start(layout, record, detach=options.detach, wait=options.wait, service=bool(options.service))
 
 
-def _require_system(record: ClusterRecord) -> None:
+def require_system(record: ClusterRecord) -> None:
     if record.nodes:
         require_linux("a real node", "run `kajitori up --nodes 0 --simulated-nodes 1`")
     if record.runs_etcd:
@@ -207,7 +207,7 @@ def _change_service(layout: Layout, *, wanted: bool) -> None:
         stop_supervisor(layout, require_record(layout))
 
 
-def _wanted_record(layout: Layout, before: ClusterRecord | None, options: UpOptions) -> ClusterRecord:
+def wanted_record(layout: Layout, before: ClusterRecord | None, options: UpOptions) -> ClusterRecord:
     if before is not None and before.role is Role.WORKER:
         reject_server_options(options, before)
     record = record_of(options, before or ClusterRecord())

@@ -27,7 +27,8 @@ from kajitori.kit.files import reset_umask
 from kajitori.kit.system.support import HAS_CONTAINERS
 
 _STORED: tuple[OwnOptions | OptionTable, ...] = (OwnOptions(sections()), APISERVER, CONTROLLERS_OF_CLUSTER, PROXY)
-_OF_RESTART = OwnOptions({"Options": [option for option in sections()[CLUSTER] if option.name == "log-level"]})
+_RESTART_CHANGES = ("apiserver-processes", "log-level")
+_OF_RESTART = OwnOptions({"Options": [option for option in sections()[CLUSTER] if option.name in _RESTART_CHANGES]})
 
 
 def _load_config(context: click.Context, _parameter: click.Parameter, file: Path | None) -> None:
@@ -112,7 +113,7 @@ def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, yes: bool
         progress(f"kept files in {data_dir} that do not belong to Kajitori: {', '.join(stopped.kept_files)}")
 
 
-@click.command(cls=Command, examples=("kajitori restart --log-level debug",))
+@click.command(cls=Command, examples=("kajitori restart --log-level debug", "kajitori restart --apiserver-processes 2"))
 @data_dir_option
 def restart(data_dir: Path, **options: Any) -> None:
     """Restart Kajitori's processes without stopping containers.

@@ -44,6 +44,8 @@ def _print_status(found: ClusterStatus) -> None:
 
     cluster = [("cluster", f"{found.data_dir}: {'running' if found.running else 'stopped'}")]
     cluster.append(("api", f"{found.server}: {found.api}"))
+    if found.saturation:
+        cluster.append(("load", found.saturation))
     if found.kubernetes_version:
         gates = ",".join(f"{name}={str(on).lower()}" for name, on in found.feature_gates.items())
         cluster.append(("version", f"Kubernetes {found.kubernetes_version}{f' with {gates}' if gates else ''}"))

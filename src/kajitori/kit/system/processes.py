@@ -50,6 +50,15 @@ def start_time(pid: int) -> int | None:
         return None if state.startswith("Z") else timegm(time.strptime(" ".join(started)))
 
 
+def cpu_time_s(pid: int) -> float:
+    """The CPU time of all threads of a process; 0 if it has ended, and on other systems than Linux."""
+    if sys.platform == "linux":
+        with suppress(FileNotFoundError, ProcessLookupError):
+            fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+            return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    return 0.0
+
+
 def boot_id() -> str:
     """Differs after a reboot. Empty where `start_time` does not count from the boot."""
     if sys.platform == "linux":
