@@ -59,7 +59,7 @@ def main() -> None:  # noqa: C901
     if arguments.server:
         if not arguments.token:
             parser.error("--server needs --token: a bearer token of an administrator of that cluster")
-        server = Target(arguments.server, arguments.token), arguments.pid
+        server = Target(arguments.server, arguments.token), [arguments.pid] if arguments.pid else []
         comparison.show({"throughput": server}, arguments.connections, arguments.seconds)
         return
     if arguments.upstream and not (arguments.upstream / "kube-apiserver").is_file():

@@ -92,7 +92,8 @@ def upstream(
     with tempfile.TemporaryDirectory(prefix="kajitori-upstream-") as temporary, ExitStack() as ends:
         folder, port = Path(temporary), free_port()
         store, url = f"http://127.0.0.1:{free_port()}", f"https://127.0.0.1:{port}"
-        target, kubeconfig = Target(url, TOKEN), _write_kubeconfig(folder, url)
+        target = Target(url, TOKEN)
+        kubeconfig = write_kubeconfig(folder, target)
         processes: dict[str, subprocess.Popen[bytes]] = {}
 
         def start(name: str, options: Mapping[str, object]) -> None:
@@ -135,13 +136,13 @@ def upstream(
         yield ControlPlane(target, kubeconfig, {name: process.pid for name, process in processes.items()})
 
 
-def _write_kubeconfig(folder: Path, url: str) -> Path:
+def write_kubeconfig(folder: Path, target: Target) -> Path:
     path = folder / "kubeconfig"
     document = {
         "apiVersion": "v1",
         "kind": "Config",
-        "clusters": [{"name": "bench", "cluster": {"server": url, "insecure-skip-tls-verify": True}}],
-        "users": [{"name": "bench", "user": {"token": TOKEN}}],
+        "clusters": [{"name": "bench", "cluster": {"server": target.access.server, "insecure-skip-tls-verify": True}}],
+        "users": [{"name": "bench", "user": {"token": target.access.token}}],
         "contexts": [{"name": "bench", "context": {"cluster": "bench", "user": "bench"}}],
         "current-context": "bench",
     }

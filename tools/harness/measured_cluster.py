@@ -14,6 +14,7 @@ from pathlib import Path
 from tools.harness.connection import Target
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
+_KAJITORI = sys.executable, "-m", "kajitori"
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,14 +40,15 @@ def administrator_token(kubectl: Callable[..., str]) -> str:
 
 
 class Cluster:
-    """A data directory, controlled by the commands."""
+    """A data directory, controlled by the commands. `source` is the `src` folder of another checkout to run."""
 
-    def __init__(self, data_dir: Path) -> None:
+    def __init__(self, data_dir: Path, source: Path | None = None) -> None:
         self.data_dir = data_dir
         binaries = Path(sys.executable).parent
         self._environment = os.environ | {
             "KAJITORI_DATA_DIR": str(data_dir),
             "PATH": f"{binaries}:{os.environ['PATH']}",
+            **({"PYTHONPATH": str(source)} if source else {}),
         }
 
     def run(self, *command: str, stdin: str | None = None, check: bool = True) -> str:
@@ -57,9 +59,12 @@ class Cluster:
             sys.exit(f"bench: {' '.join(command)} failed: {result.stderr.strip()}")
         return result.stdout + result.stderr
 
+    def kajitori(self, *arguments: str, stdin: str | None = None, check: bool = True) -> str:
+        return self.run(*_KAJITORI, *arguments, stdin=stdin, check=check)
+
     def up(self, options: tuple[str, ...]) -> dict[str, float]:
         """The times that `up` prints itself leave out its checks and the certificates, so its lines are timed here."""
-        command, began_s = ("kajitori", "up", "--detach", "--wait", *options), time.perf_counter()
+        command, began_s = (*_KAJITORI, "up", "--detach", "--wait", *options), time.perf_counter()
         with subprocess.Popen(
             command, env=self._environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
         ) as process:
@@ -69,7 +74,7 @@ class Cluster:
         return {line.partition(" ")[0]: seconds for line, seconds in lines if " ready after " in line}
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
-        return self.run("kajitori", "kubectl", *arguments, stdin=stdin)
+        return self.kajitori("kubectl", *arguments, stdin=stdin)
 
     def target(self) -> Target:
         """The API server's address with an administrator's token."""
@@ -78,28 +83,29 @@ class Cluster:
 
     def pid_of(self, part: str) -> int:
         """Also while some nodes are not ready, when `status` fails."""
-        parts = json.loads(self.run("kajitori", "status", "-o", "json", check=False))["parts"]
+        parts = json.loads(self.kajitori("status", "-o", "json", check=False))["parts"]
         return next(int(found["pid"]) for found in parts if found["name"] == part)
 
     def pids(self) -> list[int]:
         """The pids of all Python processes of the cluster, including the supervisor."""
-        parts = json.loads(self.run("kajitori", "status", "-o", "json"))["parts"]
+        parts = json.loads(self.kajitori("status", "-o", "json"))["parts"]
         return [int((self.data_dir / "supervisor.pid").read_text()), *(part["pid"] for part in parts)]
 
 
 @contextmanager
-def running(options: tuple[str, ...]) -> Iterator[tuple[Cluster, dict[str, float]]]:
+def running(options: tuple[str, ...], source: Path | None = None) -> Iterator[tuple[Cluster, dict[str, float]]]:
     """A new cluster, and for each component the seconds from the start of the command `up` until it was ready."""
     with tempfile.TemporaryDirectory(prefix="kajitori-bench-") as folder:
-        cluster = Cluster(Path(folder) / "data")
+        cluster = Cluster(Path(folder) / "data", source)
         ready = cluster.up(options)
         try:
             yield cluster, ready
         finally:
-            cluster.run("kajitori", "down", "--purge")
+            cluster.kajitori("down", "--purge")
 
 
 def cpu_s(pid: int) -> float:
+    """Raises OSError if the process has ended."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / TICKS_PER_S
 

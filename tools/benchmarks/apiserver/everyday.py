@@ -7,6 +7,7 @@ from typing import Any
 
 import orjson
 
+from tools.benchmarks.apiserver import charts
 from tools.harness.connection import Target
 
 Object = dict[str, Any]
@@ -71,6 +72,11 @@ def _pod_spec() -> Object:
 
 def _pod() -> Object:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": _metadata(f"orders-{SERIAL}"), "spec": _pod_spec()}
+
+
+def _pod_of_chart() -> Object:
+    metadata = {"name": f"shop-{SERIAL}", "labels": charts.labels(f"shop-{INDEX}")}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": charts.pod_spec(f"shop-{INDEX}", SERIAL)}
 
 
 def _deployment() -> Object:
@@ -191,6 +197,7 @@ WORKLOADS = (
     Workload("list custom resources by label", "GET", f"{QUEUES}?labelSelector=tenant%3Dt{INDEX}&resourceVersion=0"),
     Workload("create a custom resource", "POST", QUEUES, _queue(f"new-{SERIAL}")),
     Workload("create a pod of two containers", "POST", _PODS, _pod()),
+    Workload("create a chart's pod", "POST", _PODS, _pod_of_chart()),
 )
 """In this order: the patch takes a field from the manager of the apply, and the creates lengthen the list.
 Without a resourceVersion, upstream would read the list from an etcd older than 3.4.31, and be far slower."""

@@ -7,16 +7,21 @@ runs on the same machine, so compare results only within one run.
 import asyncio
 import itertools
 import statistics
+import subprocess
+import sys
+import tempfile
 import time
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, Self
 
 import orjson
 
-from tools.benchmarks.apiserver import everyday
+from tools.benchmarks.apiserver import charts, everyday
 from tools.harness.connection import Clients, Connection, Target, fetch
-from tools.harness.measured_cluster import cpu_s, resident_mb
+from tools.harness.control_planes import write_kubeconfig
+from tools.harness.measured_cluster import cpu_s, proportional_mb
 
 NAMESPACE = "/api/v1/namespaces/default"
 PODS = 11_000
@@ -65,32 +70,55 @@ def node(number: int) -> Object:
 
 
 class Load:
-    """The requests to one server. `pid` is the server's process if it runs on this machine."""
+    """The requests to one server. `pids` are its processes and its datastore's, if they run on this machine."""
 
-    def __init__(self, target: Target, pid: int | None, connections: int, seconds: float) -> None:
+    def __init__(self, target: Target, pids: Sequence[int], connections: int, seconds: float) -> None:
         self._target = target
-        self._pid = pid
+        self._pids = pids
         self._connections = connections
         self._seconds = seconds
 
     async def all(self) -> AsyncIterator[Rate]:
         """Run all measurements, in an order in which each finds the objects that it needs."""
         await self.prepare()
-        for workload in everyday.WORKLOADS:
-            requests = workload.requests(self._target, everyday.OBJECTS)
-            creates = workload.method == "POST"
-            yield await self._work(
-                workload.name, itertools.islice(requests, CREATES) if creates else self._timed(requests)
-            )
+        async for rate in self.everyday():
+            yield rate
         yield await self._work("get a ConfigMap", self._reads(f"{_MAPS}/one"))
         await self._create("create Pods", _PODS, pod, PODS - await held(self._target, _PODS))
         yield await self._work(f"list all {PODS:,} Pods", self._reads(f"{_PODS}?resourceVersion=0"), "MB/s", 2)
         yield await self._work("list 500 Pods", self._reads(f"{_PODS}?limit=500"), "MB/s", 2)
         yield await self.fan_out(200, 300)
         yield await self._create("create 5,000 Nodes", _NODES, node, 5_000)
+        yield self._install("install 10 large CRDs", charts.operator_crds(10))
+        yield await self._work(
+            "get /openapi/v2 afterwards", iter([self._target.request("GET", "/openapi/v2")]), "MB/s", 1
+        )
+        chart = [each for number in range(30) for each in charts.application(f"shop-{number}")]
+        yield self._install(f"install a chart of {len(chart)} objects", chart)
 
-    def resident_mb(self) -> float | None:
-        return resident_mb(self._pid) if self._pid is not None else None
+    async def everyday(self) -> AsyncIterator[Rate]:
+        for workload in everyday.WORKLOADS:
+            requests = workload.requests(self._target, everyday.OBJECTS)
+            creates = workload.method == "POST"
+            yield await self._work(
+                workload.name, itertools.islice(requests, CREATES) if creates else self._timed(requests)
+            )
+
+    def memory_mb(self) -> float | None:
+        """The proportional set size, because processes may share pages."""
+        return sum(map(proportional_mb, self._pids)) or None
+
+    def _install(self, name: str, objects: list[Object]) -> Rate:
+        """One `kubectl apply --server-side` without a cache. The latency is that of the whole command."""
+        with tempfile.TemporaryDirectory(prefix="kajitori-bench-") as folder:
+            kubeconfig = write_kubeconfig(Path(folder), self._target)
+            kubectl = (Path(sys.executable).with_name("kubectl"), f"--kubeconfig={kubeconfig}", f"--cache-dir={folder}")
+            manifests, began_s = b"\n".join(map(orjson.dumps, objects)), time.perf_counter()
+            with self._cost() as cost:
+                command = (*kubectl, "apply", "--server-side", "--filename=-")
+                subprocess.run(command, input=manifests, stdout=subprocess.DEVNULL, check=True)
+            took_s = time.perf_counter() - began_s
+        return Rate(name, len(objects) / took_s, "/s", took_s * 1e3, cost.each_us(len(objects)))
 
     async def prepare(self) -> None:
         """Create the objects that the measurements read and update."""
@@ -130,7 +158,7 @@ class Load:
         return Rate(name, amount / took_s, unit, _p99_ms(clients.latencies_s), cost.each_us(done))
 
     def _cost(self) -> "_Cost":
-        return _Cost(self._pid)
+        return _Cost(self._pids)
 
     async def fan_out(self, watchers: int, events: int) -> Rate:
         """Send every event to every watcher. The delay is the time from the create's response to the receipt."""
@@ -201,22 +229,21 @@ class Audience:
 
 
 class _Cost:
-    """The CPU time that the server's process uses while the block runs."""
+    """The CPU time that the server's processes use while the block runs."""
 
-    def __init__(self, pid: int | None) -> None:
-        self._pid = pid
+    def __init__(self, pids: Sequence[int]) -> None:
+        self._pids = pids
         self._spent_s = 0.0
 
     def __enter__(self) -> Self:
-        self._spent_s = -cpu_s(self._pid) if self._pid is not None else 0.0
+        self._spent_s = -sum(map(cpu_s, self._pids))
         return self
 
     def __exit__(self, *raised: object) -> None:
-        if self._pid is not None:
-            self._spent_s += cpu_s(self._pid)
+        self._spent_s += sum(map(cpu_s, self._pids))
 
     def each_us(self, count: int) -> float | None:
-        return self._spent_s * 1e6 / count if self._pid is not None else None
+        return self._spent_s * 1e6 / count if self._pids else None
 
 
 def _p99_ms(seconds: list[float]) -> float:

@@ -44,7 +44,7 @@ def requests() -> Costs:
     """The requests of `./run bench api` that operators and GitOps tools send."""
 
     async def measure(target: Target, pid: int) -> Costs:
-        await Load(target, pid, 16, 0).prepare()
+        await Load(target, [pid], 16, 0).prepare()
         costs = {}
         for workload in everyday.WORKLOADS:
             count, began_s = 5000 if workload.method == "GET" else 600, cpu_s(pid)
@@ -59,7 +59,7 @@ def requests() -> Costs:
 def watches() -> Costs:
     """200 watchers of one kind, while one client writes."""
     with control_planes.own_server() as plane:
-        rate = uvloop.run(Load(plane.target, plane.pids["apiserver"], 16, 0).fan_out(200, 1500))
+        rate = uvloop.run(Load(plane.target, [plane.pids["apiserver"]], 16, 0).fan_out(200, 1500))
         return {"apiserver, µs per delivery": rate.server_us or 0.0}
 
 
