@@ -145,9 +145,17 @@ def find_current(owner: Object, past: Sequence[Object]) -> Object | None:
     named = (owner.get("status") or {}).get("updateRevision")
     if equal:
         return next((revision for revision in equal if name_of(revision) == named), equal[-1])
-    if past and make_equal_pods(template_of(past[-1]), owner["spec"]["template"]):
+    if past and _has_template(past[-1]) and make_equal_pods(template_of(past[-1]), owner["spec"]["template"]):
         return past[-1]
     return None
+
+
+def _has_template(revision: Object) -> bool:
+    """An adopted revision can have any data."""
+    match revision["data"]:
+        case {"spec": {"template": {"spec": dict()}}}:
+            return True
+    return False
 
 
 def expired(past: Sequence[Object], live: set[str], limit: int) -> list[Object]:

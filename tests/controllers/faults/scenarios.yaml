@@ -164,6 +164,7 @@ scenarios:
     controllers: [StatefulSetController]
     steps:
       - bystander Pod kube-public/web-3: {}
+        ControllerRevision adopted: {}
         StatefulSet web:
           spec: {replicas: 2, serviceName: db, ordinals: {start: 3}, minReadySeconds: 5, podManagementPolicy: Parallel, updateStrategy: {rollingUpdate: {partition: 1}}}
       - StatefulSet web: *new-image
@@ -201,7 +202,8 @@ scenarios:
                 - {action: FailJob, onExitCodes: {containerName: c, operator: In, values: [42]}}
                 - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
                 - {action: FailIndex, onExitCodes: {operator: NotIn, values: [1]}}
-      - Pod web-0-*: {status: {phase: Failed, conditions: [{type: DisruptionTarget, status: "True"}, {type: Ready, status: "False", lastTransitionTime: $now}]}}
+      - &disrupted {Pod web-0-*: {status: {phase: Failed, conditions: [{type: DisruptionTarget, status: "True"}, {type: Ready, status: "False", lastTransitionTime: $now}]}}}
+      - *disrupted
       - Pod web-0-*: {status: {phase: Failed, containerStatuses: [{name: c, state: {terminated: {exitCode: 2, finishedAt: $now}}}]}}
       - Pod web-1-*: {status: {phase: Failed, containerStatuses: [{name: c, state: {terminated: {exitCode: 1, finishedAt: $now}}}]}}
       - Pod web-1-*: {status: {phase: Failed, containerStatuses: [{name: c, state: {terminated: {exitCode: 42, finishedAt: $now}}}]}}
@@ -259,6 +261,7 @@ scenarios:
   autoscaler-limits:
     controllers: [HorizontalPodAutoscalerController]
     discovery: [Deployment, HorizontalPodAutoscaler]
+    gates: [HPAScaleToZero]
     attempts: 5
     ignore: ["*:status.lastScaleTime", "*:status.desiredReplicas"]
     steps:
@@ -423,6 +426,17 @@ scenarios:
       - {<<: *heartbeat, Node n1: *ready}
       - {<<: *heartbeat, Node n1: delete}
 
+  node-lease:
+    controllers: [NodeLifecycleController]
+    settings: {node_grace_s: 70}
+    steps:
+      - Node n1: {}
+        Lease kube-node-lease/n1: {spec: {renewTime: "2027-01-15T08:00:00.000000Z"}}
+      - Lease kube-node-lease/n1: {spec: {renewTime: "2027-01-15T08:00:30.000000Z"}}
+      - Lease kube-node-lease/n1: {metadata: {labels: {is-no: heartbeat}}}
+        Lease n1: {spec: {}}
+      - {}
+
   taint-eviction:
     controllers: [TaintEvictionController]
     steps:
@@ -515,6 +529,16 @@ scenarios:
         PersistentVolume pvc-*: {status: {phase: Released}}
       - Node n1: delete
 
+  local-path-options:
+    controllers: [LocalPathProvisioner]
+    discovery: *storage
+    steps:
+      - Node n1: {metadata: {labels: {kajitori.dev/simulated: "true"}}}
+        StorageClass local: {<<: *local-path, parameters: {enforceSize: "true"}}
+        PersistentVolumeClaim shared: {spec: {storageClassName: local, accessModes: [ReadWriteMany]}}
+        PersistentVolumeClaim tiny: {spec: {storageClassName: local, resources: {requests: {storage: 1Mi}}}}
+      - PersistentVolumeClaim no-snapshot: {spec: {storageClassName: local, dataSource: {apiGroup: snapshot.storage.k8s.io, kind: VolumeSnapshot, name: missing}}}
+
   snapshots:
     controllers: [LocalPathProvisioner, SnapshotBinder, SnapshotContents]
     discovery: *storage
@@ -533,6 +557,13 @@ scenarios:
         bystander PersistentVolume pvc-*: *copied
         VolumeSnapshot first: {spec: {source: {persistentVolumeClaimName: data}}}
         VolumeSnapshot recreated: {spec: {source: {volumeSnapshotContentName: of-former}}}
+        VolumeSnapshotContent no-class:
+          spec:
+            driver: kajitori.io/local-path
+            deletionPolicy: Retain
+            source: {volumeHandle: $name(PersistentVolume pvc-*)}
+            volumeSnapshotClassName: missing
+            volumeSnapshotRef: {namespace: default, name: other}
       - PersistentVolume snapshot-*: *copied
       - VolumeSnapshot first: delete
         VolumeSnapshot recreated: delete
@@ -611,6 +642,7 @@ scenarios:
           type: bootstrap.kubernetes.io/token
           stringData: {token-id: abcdef, token-secret: 0123456789abcdef, usage-bootstrap-signing: "true", expiration: "2027-01-15T08:00:40Z"}
         bystander Secret bootstrap-token-abcdef: *token
+        bystander Secret kube-system/bootstrap-token-lasting: {<<: *token, stringData: {token-id: lasting}}
         bystander Secret kube-system/opaque: {<<: *token, type: Opaque}
       - {}
 
