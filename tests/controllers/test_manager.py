@@ -1,16 +1,20 @@
 """The controllers that run, and how they continue when another one fails."""
 
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
 from kajitori.api.errors import NotFound
-from kajitori.api.kinds.core import CONFIG_MAP, SECRET
+from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, SECRET
 from kajitori.controllers.catalogue import CONTROLLERS, LOOPS, chosen
 from kajitori.controllers.controller import Controller, own
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.names import ALIASES, IN_API_SERVER, Choice, UnknownController
+from kajitori.controllers.namespace_content import RootCAPublisher
+from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
+from kajitori.kit.exposition import exposition
 
 
 def test_every_controller_has_a_selectable_name() -> None:
@@ -141,3 +145,22 @@ def test_the_number_of_workers_can_be_set(loops: Any) -> None:
         assert busy == [0, 2]
 
     loops.run([Slow], scenario, Settings(workers={"slow": 2}))
+
+
+def test_every_controller_has_queue_metrics(loops: Any) -> None:
+    manager = ControllerManager(loops.api, loops.clock)
+    text = exposition(manager.context.metrics, False).decode()
+    assert text.count("\nworkqueue_depth{") == len(manager.controllers)
+
+
+@pytest.mark.parametrize("kind", [DiscoveryController, RootCAPublisher])
+def test_controller_rests_while_nothing_relevant_changes(loops: Any, monkeypatch: Any, kind: Any) -> None:
+    async def scenario() -> None:
+        loops.api.put(NAMESPACE, {"metadata": {"name": "team"}, "status": {"phase": "Active"}})
+        await loops.settle()
+        monkeypatch.setattr(kind, "reconcile", reconcile := AsyncMock(return_value=None))
+        loops.api.edit(NAMESPACE, "team", lambda namespace: namespace["metadata"].update(labels={"a": "b"}))
+        await loops.settle(30)
+        reconcile.assert_not_called()
+
+    loops.run([kind], scenario)

@@ -110,7 +110,7 @@ def test_update_of_an_absent_key_conflicts_with_nothing_there(run):
     async def scenario(store):
         with pytest.raises(Conflict) as rejected:
             await store.commit(Put(A, b"1"), 7)
-        assert rejected.value.current is None
+        assert (str(rejected.value), rejected.value.current) == (f"{A} is not at the expected revision", None)
 
     run(scenario)
 

@@ -1,5 +1,6 @@
 """Every failure of a datastore says whether the write may have happened, and how to recover."""
 
+from itertools import product
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
@@ -8,13 +9,15 @@ import grpc
 import pytest
 
 from kajitori.kit.clock import VirtualClock
+from kajitori.storage.copying import BATCH_BYTES, _batches
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import Calls
 from kajitori.storage.etcd_channel import EtcdAddress
 from kajitori.storage.etcd_writes import Writes
-from kajitori.storage.interface import ABSENT, Delete, Full, OutcomeUnknown, Put, StorageError, Unavailable
+from kajitori.storage.interface import ABSENT, Delete, Full, OutcomeUnknown, Put, Record, StorageError, Unavailable
 from kajitori.storage.memory import MemoryStorage
 from kajitori.storage.sqlite_file import unavailable
+from kajitori.storage.sqlite_writer import QUIET_S, Writer
 from tests.support.transcripts import check_transcript
 
 pytestmark = pytest.mark.anyio
@@ -84,3 +87,31 @@ async def test_copy_in_memory_has_the_present_records_and_shares_nothing():
     assert await copy.scan("/") == await original.scan("/")
     assert await copy.commit(Put("/new", b"")) == await original.revision() + 1
     assert await original.read("/new") is None
+
+
+async def test_closed_store_in_memory_says_so():
+    await (store := MemoryStorage()).close()
+    with pytest.raises(Unavailable, match=r"^the store is closed$"):
+        await store.read("/a")
+
+
+async def test_only_streams_of_a_lost_member_are_moved(monkeypatch):
+    calls = Calls(EtcdAddress.parse("etcd://127.0.0.1:1"), VirtualClock())
+    monkeypatch.setattr(calls, "_return", AsyncMock())
+    lost, kept = Mock(), Mock()
+    calls._streams |= {lost: "lost", kept: "kept"}
+    calls._move_streams("lost")
+    await calls._returning
+    assert (calls._streams, lost.cancel.called, kept.cancel.called) == ({lost: "", kept: "kept"}, True, False)
+
+
+@pytest.mark.parametrize(("sizes", "counts"), [([BATCH_BYTES // 4] * 9, [4, 4, 1]), ([0] * 201, [100, 100, 1])])
+def test_copies_fit_into_transactions_of_etcd(sizes, counts):
+    assert [len(batch) for batch in _batches(Record("/a", bytes(size), 1, 1) for size in sizes)] == counts
+
+
+@pytest.mark.parametrize(("is_pending", "has_failed"), list(product((False, True), repeat=2)))
+def test_idle_writer_wakes_only_for_a_compaction_that_can_succeed(is_pending, has_failed):
+    writer = Mock(_compaction=Mock(pending=is_pending), _compaction_failed=has_failed)
+    Writer._next_group(writer)
+    writer._queue.get.assert_called_once_with(timeout=QUIET_S if is_pending and not has_failed else None)

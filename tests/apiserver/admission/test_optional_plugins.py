@@ -131,7 +131,7 @@ def test_pod_node_selector_applies_the_namespaces_selector() -> None:
     settings = PluginSettings(node_selectors={"clusterDefaultNodeSelector": "pool=x", "default": "pool=x"})
     world = World("PodNodeSelector", settings=settings)
     assert world.admit(core.POD, POD)["spec"]["nodeSelector"] == {"pool": "x"}
-    with pytest.raises(Forbidden, match="conflict with its namespace whitelist"):
+    with pytest.raises(Forbidden, match=r": pod node label selector labels conflict with its namespace whitelist$"):
         world.admit(core.POD, pod(nodeSelector={"disk": "ssd"}))
 
 
@@ -363,3 +363,22 @@ def test_image_policy_webhook_failure_denies_by_default() -> None:
         judged(Judge(responses=False), "own/a")
     noted = judged(Judge(responses=False), "own/a", default_allow=True)
     assert noted == {"imagepolicywebhook.image-policy.k8s.io/failed-open": "true"}
+
+
+@pytest.mark.parametrize(
+    ("operation", "subresource", "images"),
+    [
+        (Operation.UPDATE, "", ["own/c", "own/i"]),
+        (Operation.UPDATE, "ephemeralcontainers", ["own/e"]),
+        (Operation.UPDATE, "status", []),
+        (Operation.DELETE, "", []),
+    ],
+)
+def test_image_policy_webhook_sees_the_images_that_a_write_can_add(operation, subresource, images) -> None:
+    policy = ImagePolicy(kubeconfig=Path("unused"), allowed_s=60, denied_s=60, default_allow=False)
+    obj = pod(
+        **{field: [{"image": f"own/{field[0]}"}] for field in ("containers", "initContainers", "ephemeralContainers")}
+    )
+    request = AdmissionRequest(JANE, operation, core.POD, "default", "p", obj, obj, subresource)
+    asyncio.run(ImagePolicyWebhook(policy, judge := Judge(), VirtualClock()).validate(request))
+    assert [each["image"] for spec in judge.asked for each in spec["containers"]] == images

@@ -1,6 +1,8 @@
 """A token is valid only with all that it depends on, whether or not it was accepted before."""
 
 import base64
+import re
+from unittest.mock import Mock
 
 import pytest
 
@@ -73,6 +75,18 @@ async def test_token_is_invalid_without_its_object(kind, needed, change, is_cach
         old["metadata"]["deletionTimestamp"] = timestamp(server.clock.now() - 61)
         server.objects.put(KINDS[needed], old)
     assert await server.find_user(token) is None
+    with pytest.raises(Unauthorized) as caught:
+        await server.accounts.authenticate(token)
+    assert re.search(r"has been invalidated|does not match|not found", caught.value.why)
+
+
+@pytest.mark.parametrize("kind", [*KINDS, "legacy"])
+async def test_new_token_is_valid_while_the_cache_lags(kind, monkeypatch):
+    server = Server()
+    token = server.issue(kind)
+    lagging = Mock(get=server.objects.get, **{"cached.return_value": None})
+    monkeypatch.setattr(server.accounts, "_objects", lagging)
+    assert await server.find_user(token)
 
 
 @pytest.mark.parametrize("is_cached", [False, True])

@@ -4,6 +4,7 @@
 """
 
 import re
+from base64 import urlsafe_b64encode
 from collections import defaultdict
 from pathlib import Path
 
@@ -49,6 +50,15 @@ LIST_QUERIES = (
     "resourceVersion=0&resourceVersionMatch=NotOlderThan&continue=x sendInitialEvents=true timeoutSeconds=x "
     "labelSelector=a=c labelSelector=(( fieldSelector=metadata.name=y fieldSelector=a=b fieldSelector=a"
 )
+TOKENS = (
+    b"null",
+    b"[]",
+    b'{"v":null,"other":1}',
+    b'{"RV":1.5}',
+    b'{"v":"meta.k8s.io/v1"}',
+    b'{"v":"meta.k8s.io/v1","rv":1}',
+)
+TOKEN_QUERIES = " ".join(f"continue={urlsafe_b64encode(each).decode().rstrip('=')}" for each in TOKENS)
 WATCH_QUERIES = (
     "watch=true&resourceVersionMatch=Exact&continue=x watch=true&sendInitialEvents=true watch=true&resourceVersion=x"
 )
@@ -106,7 +116,7 @@ DELETE_OPTIONS = (
 MERGE, APPLY = "application/merge-patch+json", "application/apply-patch+yaml"
 VERBS = {
     "get": ("GET", "/x", "resourceVersion=x resourceVersion=0", None),
-    "list": ("GET", "", f"{LIST_QUERIES} {WATCH_QUERIES}", None),
+    "list": ("GET", "", f"{LIST_QUERIES} {TOKEN_QUERIES} {WATCH_QUERIES}", None),
     "create": ("POST", "", WRITE_QUERIES, "application/json"),
     "update": ("PUT", "/x", WRITE_QUERIES, "application/json"),
     "patch": ("PATCH", "/x", WRITE_QUERIES, MERGE),
@@ -118,7 +128,8 @@ VERBS = {
 }
 _CHANCE = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?<=\"resourceVersion\":\")\d+|(?<=\()\d\d+(?=\))")
 _QUOTED = re.compile(
-    r'(?<=object meta: )\d+$|(?<=Invalid value: )"{.*}"|(?<=object meta \()\d+|(?<=must consist of ).*'
+    r'(?<=object meta: )\d+$|(?<=object meta \()\d+|(?<=Invalid value: )"{.*}"'
+    r"|(?<=is missing in ).*|(?<=must consist of ).*"
 )
 """Revisions, whole documents and long explanations in a message."""
 

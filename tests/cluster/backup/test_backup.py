@@ -164,13 +164,14 @@ def stored(store: Path) -> tuple[list[str], int]:
     return asyncio.run(read())
 
 
-def test_a_restore_in_place_keeps_volumes_and_what_it_replaces(layout: Layout, archive: Path) -> None:
+def test_a_restore_in_place_keeps_volumes_and_what_it_replaces(layout: Layout, archive: Path, capsys) -> None:
     restore(layout.root, archive)
     assert stored(layout.store)[0] == ["/saved"]
     assert (layout.volumes / "pvc-1" / "orders").read_text() == "42"
     (aside,) = layout.root.glob("before-restore.*")
     assert stored(Layout(aside).store)[0] == ["/later", "/saved"]
     assert layout.owns(aside.name)
+    assert f"the replaced state is in {aside}; delete it when you no longer need it" in "".join(capsys.readouterr())
 
 
 def test_clients_must_list_again_after_each_restore(layout: Layout, archive: Path) -> None:

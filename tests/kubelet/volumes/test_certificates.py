@@ -3,6 +3,7 @@
 import asyncio
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from cryptography import x509
@@ -80,7 +81,7 @@ async def begin(node):
 
 @pytest.mark.parametrize(
     ("key_type", "version"),
-    [("ED25519", "1.36"), ("ECDSAP521", "1.36"), ("RSA3072", "1.36"), ("ECDSAP256", "1.35")],
+    [("ED25519", "1.36"), ("ECDSAP521", "1.36"), ("ECDSAP256", "1.35"), ("RSA3072", "1.35")],
 )
 def test_the_files_have_the_issued_certificate_and_its_key(key_type, version):
     async def scenario():
@@ -158,3 +159,18 @@ def test_an_optional_bundle_that_is_missing_is_an_empty_file():
             assert await node.files() == {"ca": b""}
 
     asyncio.run(scenario())
+
+
+@pytest.mark.anyio
+async def test_trust_bundles_are_watched_only_while_a_pod_needs_them():
+    informer = Mock(synced=AsyncMock(), **{"list.return_value": []})
+    cache = Mock(**{"informer.return_value": informer})
+    async with node_with(pod_certificate()) as node:
+        bundles = TrustBundles(cache, node.cluster.clock, Mock())
+        for count in (1, 2):
+            for pod in "ab":
+                await bundles.anchors(pod, {"name": "ca", "optional": True})
+            bundles.forget("a")
+            assert cache.drop.call_count == count - 1
+            bundles.forget("b")
+            assert cache.informer.call_count == cache.drop.call_count == count

@@ -123,3 +123,8 @@ async def test_copies_leave_a_reserve_on_the_disk(tmp_path, monkeypatch, disk_mi
         async with space.reserved(tmp_path, tmp_path), space.reserved(tmp_path, tmp_path):
             with pytest.raises(OSError, match=message):
                 await space.reserved(tmp_path, tmp_path).__aenter__()
+
+
+async def test_volume_without_a_claim_has_no_persistent_volume(tmp_path):
+    volumes = await set_up(tmp_path, {"pod": {"spec": {"volumes": [{"name": "v", "emptyDir": {}}]}}})
+    assert volumes.mounted["v"].use.persistent is None

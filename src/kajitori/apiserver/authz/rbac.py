@@ -47,7 +47,6 @@ class RbacAuthorizer:
     """Follows roles and bindings through `Objects.subscribe`, from its creation until `stop`."""
 
     def __init__(self, objects: Objects) -> None:
-        self._objects = objects
         self._roles: dict[_RoleKey, tuple[Rule, ...]] = {}
         self._granted: dict[str, dict[_Subject, list[Grant]]] = {}
         self._by_binding: dict[tuple[str, str], list[tuple[_Subject, Grant]]] = {}
