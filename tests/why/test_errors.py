@@ -62,6 +62,7 @@ LINES = {
     "extension": 'psycopg2.errors.FeatureNotSupported: extension "vector" is not available',
     "database_file": "sqlite3.OperationalError: unable to open database file",
     "key_format": "java.security.KeyStoreException: Unrecognized keystore format. Please load it with a specified type",
+    "server_disk": "redis.exceptions.ResponseError: MISCONF Redis is configured to save RDB snapshots, but it's",
     "temporary": "FileNotFoundError: [Errno 2] No usable temporary directory found in ['/tmp', '/var/tmp']",
     "server_memory": "redis.exceptions.OutOfMemoryError: command not allowed when used memory > 'maxmemory'.",
     "proxy": "requests.exceptions.ProxyError: HTTPConnectionPool(host='127.0.0.1', port=3128): Max retries exceeded",

@@ -96,6 +96,8 @@ def test_a_volume_hides_the_modules_of_an_image():
         ),
         ("statuscode: 403", "started", "needs authentication"),
         ("statuscode: 400", "started", "Host header"),
+        ("connection refused", '10.244.0.1 - - "GET / HTTP/1.1" 301 169 "-" "kube-probe/1.36"', "redirects /"),
+        ("sh: write error: No space left on device", "started", "disk is full"),
         ("EOF", "2026-12-29 03:59:40.102 UTC [36] LOG:  invalid length of startup packet", "does not speak HTTP"),
     ],
 )
@@ -123,3 +125,22 @@ def test_the_response_to_a_probe_is_explained_with_the_log(response, line, cause
 def test_an_error_is_traced_to_the_setting_that_caused_it(container, log, cause):
     (finding,) = ask([pod("web", container, log=log, exit_code=1)]).result.findings
     assert cause in finding.cause.message
+
+
+def test_a_probe_that_ran_into_the_restart_does_not_hide_the_one_that_caused_it():
+    web = pod("web", "livenessProbe: {exec: {command: [check]}}", exit_code=137)
+    timeout = event(web, "Unhealthy", "Liveness probe failed: command timed out")
+    late = event(web, "Unhealthy", "Liveness probe errored: container is in CONTAINER_EXITED state")
+    late["metadata"]["name"] = "late"
+    assert "no response within" in ask([web, timeout, late]).text()
+
+
+def test_a_port_without_grpc_is_not_taken_for_a_slow_one():
+    web = pod("web", "livenessProbe: {grpc: {port: 8080}}", exit_code=137)
+    message = 'Liveness probe failed: timeout: failed to connect service "10.244.0.9:8080" within 1s: deadline exceeded'
+    assert "accepts no gRPC connection" in ask([web, event(web, "Unhealthy", message)]).text()
+
+
+def test_node_js_that_aborts_without_memory_has_no_segmentation_fault():
+    log = "FATAL ERROR: Reached heap limit Allocation failed - JavaScript heap out of memory"
+    assert "raise the runtime's heap size" in ask([pod("web", log=log, exit_code=139)]).text()

@@ -26,11 +26,15 @@ _ERRORS = {
     "scheme": r"HTTP response to HTTPS|malformed HTTP response .{1,2}\\x15",
     "not_http": "malformed HTTP",
     "unhealthy": r"statuscode: 5\d\d",
+    "disk": "(?i)no space left on device",
     "timeout": "deadline exceeded|timed out|Timeout|i/o timeout",
     "command": "(?i)not found|no such file",
 }
-_OTHER_PROTOCOL = re.compile("invalid length of startup packet|Possible SECURITY ATTACK")
-"""The log lines of PostgreSQL and Redis for an HTTP request."""
+_LOGGED = {
+    "not_http": re.compile("invalid length of startup packet|Possible SECURITY ATTACK"),  # PostgreSQL and Redis
+    "redirect": re.compile(r'" 30[1278] .*kube-probe'),
+}
+"""The log lines that explain why an HTTP probe got no response."""
 
 
 @check(
@@ -60,6 +64,17 @@ _OTHER_PROTOCOL = re.compile("invalid length of startup packet|Possible SECURITY
     ),
     scheme=Text("Unhealthy", _FAILS + ": it uses the wrong one of HTTP and HTTPS", "change the probe's scheme"),
     not_http=Text("Unhealthy", _FAILS + ": port {port} does not speak HTTP", "use tcpSocket, grpc or exec"),
+    grpc=Text(
+        "Unhealthy",
+        _FAILS + ": port {port} accepts no gRPC connection without TLS within {timeout} s",
+        "probe a port with plain gRPC, or use httpGet or tcpSocket; a slow server needs a higher timeoutSeconds",
+    ),
+    redirect=Text(
+        "Unhealthy",
+        _FAILS + ": the application redirects {path} to an address that does not respond",
+        "probe a path without a redirect, or use tcpSocket",
+    ),
+    disk=Text("Unhealthy", _FAILS + ": a volume or the node's disk is full", "enlarge the volume, or delete data"),
     host=Text(
         "Unhealthy", _FAILS + ": its host {host} is the node's loopback, not the pod's", "remove host from the probe"
     ),
@@ -184,8 +199,11 @@ async def _read_error(probe: _Probe, view: View) -> Finding:
     commands = []
     if case in ("path", "protected") and (failure := await failure_of(probe.container, view)):
         case = "other" if failure.known in ("index", "permission") else case  # the log says why
-    if case == "other" and "httpGet" in probe.spec and (await log_of(probe.container, view)).search(_OTHER_PROTOCOL):
-        case = "not_http"
+    if case == "other" and "httpGet" in probe.spec:
+        log = await log_of(probe.container, view)
+        case = next((name for name, pattern in _LOGGED.items() if log.search(pattern)), case)
+    if case == "timeout" and "grpc" in probe.spec and "failed to connect" in probe.error:
+        return Finding("grpc", state=probe.state_at(view.now_s))
     if case == "timeout" and await _has_one_worker(probe.container, view):
         return Finding("one_worker", state=probe.state_at(view.now_s))
     if case == "timeout":

@@ -112,9 +112,7 @@ class Container:
             return None
         for kind in ("liveness", "startup"):
             probe = self.spec.get(f"{kind}Probe")
-            # A closed port during the restart says less than the response that caused it.
-            events = await view.warnings(self.pod) if probe else []
-            events = sorted(events, key=lambda e: not any(each in (e.get("message") or "") for each in _RESPONSES))
+            events = sorted(await view.warnings(self.pod) if probe else [], key=_rank_probe_event)
             if probe and (event := self.event(events, "Unhealthy", kind.capitalize())):
                 # A process that exits by itself also fails a probe now and then, but before the threshold.
                 least_s = probe.get("initialDelaySeconds", 0)
@@ -135,6 +133,12 @@ class Container:
     async def edit(self, view: View, edit: Edit) -> list[Command]:
         """Changes the container in the template that it comes from."""
         return await edit_pods(view, self.pod, lambda spec: edit(container_named(spec, self.name)))
+
+
+def _rank_probe_event(event: Object) -> tuple[bool, bool]:
+    """A closed port or an exited container during the restart says less than the result that caused it."""
+    message = event.get("message") or ""
+    return not any(each in message for each in _RESPONSES), "CONTAINER_EXITED" in message
 
 
 def containers(pod: Object) -> Iterator[Container]:

@@ -112,7 +112,7 @@ KNOWN_ERRORS = {
         r"|(invalid|wrong|incorrect|bad) (password|credentials|api.?key|token)|login failed|InvalidAccessKeyId"
         r"|AuthenticationError",
         "a server rejects its credentials",
-        "correct the password in its Secret or on the server, and restart the pod",
+        "correct the user or password in its Secret or on the server, and restart the pod",
     ),
     "host_rule": KnownError(
         r"no pg_hba\.conf entry|running in protected mode|is not allowed to connect to this",
@@ -191,6 +191,11 @@ KNOWN_ERRORS = {
         r"used memory > 'maxmemory'",
         "its Redis server has reached maxmemory",
         "on that server, raise maxmemory, delete keys, or set a maxmemory-policy that evicts them",
+    ),
+    "server_disk": KnownError(
+        r"MISCONF (Redis is configured to save|Errors writing to the AOF)",
+        "its Redis server cannot save its data, and rejects writes",
+        "give that server a writable volume with free space; its log names the error",
     ),
     "heap": KnownError(
         r"OutOfMemoryError|heap out of memory|\bMemoryError|(?i:cannot allocate memory)",
