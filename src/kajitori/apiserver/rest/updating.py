@@ -4,6 +4,8 @@ newest state."""
 from collections.abc import Awaitable, Callable
 from copy import deepcopy
 
+import orjson
+
 from kajitori.api.errors import AlreadyExists, Conflict, StatusError
 from kajitori.api.json_equality import identical
 from kajitori.api.meta import Object
@@ -213,6 +215,20 @@ def _changed(new: Object, old: Object) -> Object:
     return {name: value for name, value in new.items() if not identical(value, old.get(name))}
 
 
+def _is_unchanged(value: bytes, new: Object, old: Object, current: Current) -> bool:
+    """The order of keys does not count: a Go client sends them in the order of its structs."""
+    body = with_revision(value, current.revision)
+    if body == current.body:
+        return True
+    if len(body) != len(current.body) or any(new.get(name) != old.get(name) for name in ("status", "spec")):
+        return False  # nearly every change is found without decoding
+    return _sort_keys(body) == _sort_keys(current.body)
+
+
+def _sort_keys(body: bytes) -> bytes:
+    return orjson.dumps(orjson.loads(body), option=orjson.OPT_SORT_KEYS)
+
+
 async def commit(
     backend: Backend, resource: Resource, new: Object, old: Object, current: Current, write: WriteContext
 ) -> bytes:
@@ -232,7 +248,7 @@ async def commit(
                 return await conversion.shown_value(resource, value, current.revision)
         else:
             value = stored_bytes(resource, new)
-            same = with_revision(value, current.revision) == current.body and key not in backend.stale
+            same = _is_unchanged(value, new, old, current) and key not in backend.stale
             if same or write.dry_run:
                 await confirm(backend, resource, metadata.get("namespace", ""), metadata["name"], current.revision)
                 return shown_bytes(resource, value, current.revision, new)
