@@ -15,7 +15,7 @@ from kajitori.kit.console import progress
 @click.command(cls=Command, examples=("kajitori backup cluster.tar.gz",))
 @data_dir_option
 @click.argument("archive", type=NEW_FILE)
-@click.option("--volumes", is_flag=True, help="Include this machine's volumes of the default StorageClass.")
+@click.option("--volumes", is_flag=True, help="Include this machine's default volumes, and its nodes' own files.")
 def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
     """Save the cluster's objects, keys and settings to an archive.
 
