@@ -28,7 +28,7 @@ from tools.harness.measured_cluster import running
 from tools.harness.ports import free_port
 
 Rates = dict[str, float]
-"""By the name of the workload; more is better."""
+"""The rate of each workload; more is better."""
 TOLERANCE = 0.9
 PODS, NODES = 12_000, 500
 _CONNECTIONS, _SECONDS = 32, 3.0

@@ -101,7 +101,7 @@ class _Search:
 
     @once
     def _selectors(self) -> SelectorIndex[int]:
-        """By the position in `budgets`. As in upstream's scheduler, an empty selector covers no pod."""
+        """Their keys are positions in `budgets`. As in upstream's scheduler, an empty selector covers no pod."""
         index = SelectorIndex[int]()
         for number, budget in enumerate(self.budgets):
             if not budget.selector.empty:
