@@ -128,6 +128,8 @@ async def test_a_pod_shows_its_address_and_ports_and_names_the_missing_files_of_
     assert (await learner.enter("kubectl exec web -- cat /proc/1/status")).code and "/proc" in learner.notes[0]
     assert (await learner.do("kubectl exec web -- df -h /etc/hosts")).endswith("% /etc/hosts\n")
     assert "do not run as pods" in (await learner.enter("kubectl get pods -n kube-system")).err
+    for command in ("kubectl get apiservices", "kubectl get apiservice v1beta1.metrics.k8s.io"):
+        assert "metrics.k8s.io is built in" in (await learner.enter(command)).err
 
 
 async def test_a_manifest_may_escape_a_single_quote(learner):

@@ -50,6 +50,15 @@ async def get(k: Kubectl) -> None:
             k.call.out(k.printer(found[0] if is_single else as_list(ordered, {"resourceVersion": ""})))
     else:
         await _tables(k, await queries(k, flags.words, lists=True))
+    _note_built_in_metrics(k)
+
+
+def _note_built_in_metrics(k: Kubectl) -> None:
+    """Tutorials look for the APIService of metrics-server."""
+    if k.call.context.containers and k.flags.words and k.flags.words[0].lower().startswith("apiservice"):
+        english = "[metrics.k8s.io is built in here, and has no APIService. `kubectl top` works.]"
+        japanese = "[ここではmetrics.k8s.ioは組み込みで、APIServiceはありません。`kubectl top`は使えます。]"
+        k.note(k.call.context.text(english, japanese))
 
 
 async def _print_raw(k: Kubectl) -> None:
