@@ -2,7 +2,6 @@
 
 import re
 import ssl
-import tomllib
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -84,6 +83,8 @@ def relocated_hosts_files(directory: Path, locate: Callable[[Path], Path]) -> di
     files = {}
     with suppress(OSError):
         for file in sorted(directory.glob("*/hosts.toml")):
+            import tomllib  # few nodes have such files
+
             with suppress(OSError, ValueError, AttributeError, TypeError):
                 document = tomllib.loads(file.read_text())
                 relocated = _relocate(document, file.parent, locate)
