@@ -37,6 +37,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         names[after:after] = workers
     components = [_component_status(layout, name) for name in names]
     serving = {each.name: each.pid for each in components if each.running and each.name in (workers or ["apiserver"])}
+    saturated = asyncio.run(find_saturated(serving, SystemClock())) if serving else []
     api, nodes = asyncio.run(ask_api(layout)) if running else ("stopped", {})
     for name in record.node_names:
         nodes.setdefault(name, "unknown")
@@ -65,7 +66,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         {name: name in features.enabled_gates() for name in sorted(features.switched)},
         backup=_backup_status(layout, record) if can_back_up(record) else None,
         data=_data_status(layout, record),
-        saturation=describe_saturation(asyncio.run(find_saturated(serving, SystemClock())), record),
+        saturation=describe_saturation(saturated, record),
     )
 
 
