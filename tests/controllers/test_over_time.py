@@ -78,7 +78,7 @@ def test_field_of_a_disabled_gate_causes_one_replica_set_per_rollout(strategy, m
         template = {"metadata": {"labels": {"a": "b"}}, "spec": {"hostnameOverride": "x", "containers": CONTAINERS}}
         spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template, "strategy": {"type": strategy}}
         with monkeypatch.context() as gate_on:
-            gate_on.setattr("kajitori.api.schema.gated_fields._dropped_paths", lambda _: ())
+            gate_on.setattr("kajitori.api.schema.gated_fields._find_uses", lambda *_: None)
             await cluster.apply([make("apps/v1", "Deployment", "web", spec=spec)])
             await cluster.advance(5)
         for count in (2, 3):
