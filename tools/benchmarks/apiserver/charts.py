@@ -90,13 +90,14 @@ def operator_crds(count: int) -> list[Object]:
     """Each contains the documented schema of a pod template, as those of many operators do."""
     definitions = documented_definitions()
     template = _structural(definitions["io.k8s.api.core.v1.PodTemplateSpec"], definitions)
-    return [_crd(number, template) for number in range(count)]
+    fields = ({f"size{number}": {"type": "integer"}, "template": template} for number in range(count))
+    specs = ({"type": "object", "properties": each} for each in fields)
+    return [crd("operator.example.com", f"Server{number}", {"spec": spec}) for number, spec in enumerate(specs)]
 
 
-def _crd(number: int, template: Object) -> Object:
-    group, plural = "operator.example.com", f"servers{number}"
-    spec = {"type": "object", "properties": {f"size{number}": {"type": "integer"}, "template": template}}
-    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+def crd(group: str, kind: str, properties: Object, **of_version: object) -> Object:
+    """A namespaced kind with one version, whose plural is its name with an s."""
+    plural, schema = f"{kind.lower()}s", {"openAPIV3Schema": {"type": "object", "properties": properties}}
     return {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -104,8 +105,8 @@ def _crd(number: int, template: Object) -> Object:
         "spec": {
             "group": group,
             "scope": "Namespaced",
-            "names": {"plural": plural, "kind": f"Server{number}"},
-            "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
+            "names": {"plural": plural, "kind": kind},
+            "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema, **of_version}],
         },
     }
 

@@ -139,19 +139,8 @@ def _crd() -> Object:
     )
     spec |= {"required": ["image", "brokers"], "x-kubernetes-validations": [{"rule": rule} for rule in rules]}
     condition = _object(type=text, status=text, reason=text, message=text)
-    schema = _object(spec=spec, status=_object(phase=text, conditions=_list_by("type", condition)))
-    version = {"name": "v1", "served": True, "storage": True, "subresources": {"status": {}}}
-    return {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"queues.{_GROUP}"},
-        "spec": {
-            "group": _GROUP,
-            "scope": "Namespaced",
-            "names": {"plural": "queues", "kind": "Queue"},
-            "versions": [version | {"schema": {"openAPIV3Schema": schema}}],
-        },
-    }
+    status = _object(phase=text, conditions=_list_by("type", condition))
+    return charts.crd(_GROUP, "Queue", {"spec": spec, "status": status}, subresources={"status": {}})
 
 
 def _status() -> Object:

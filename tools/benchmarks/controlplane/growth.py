@@ -20,6 +20,7 @@ from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.meta import Object, condition_is, name_of
 from kajitori.api.objects.pods import is_ready
 from kajitori.testing import SimulatedCluster, simulated_cluster
+from tools.benchmarks.apiserver import charts
 
 Costs = dict[str, float]
 """Milliseconds for each operation, by its name."""
@@ -41,18 +42,8 @@ async def _measure(cluster: SimulatedCluster, operations: Iterable[Awaitable[obj
 
 def _crd(number: int) -> Object:
     """Ten share a group."""
-    group, plural = f"group{number // 10}.example.com", f"widgets{number}"
     spec = {"type": "object", "properties": {f"field{each}": {"type": "string"} for each in range(10)}}
-    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
-    return {
-        "metadata": {"name": f"{plural}.{group}"},
-        "spec": {
-            "group": group,
-            "scope": "Namespaced",
-            "names": {"plural": plural, "kind": f"Widget{number}"},
-            "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
-        },
-    }
+    return charts.crd(f"group{number // 10}.example.com", f"Widget{number}", {"spec": spec})
 
 
 def _labels(number: int) -> Object:
