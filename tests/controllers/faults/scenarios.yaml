@@ -263,7 +263,8 @@ scenarios:
     discovery: [Deployment, HorizontalPodAutoscaler]
     gates: [HPAScaleToZero]
     attempts: 5
-    ignore: ["*:status.lastScaleTime", "*:status.desiredReplicas"]
+    # As upstream, the condition is also written only together with a resize.
+    ignore: ["*:status.lastScaleTime", "*:status.desiredReplicas", "*:status.conditions[type=ScaledToZero]"]
     steps:
       - Deployment web: {spec: {replicas: 5}}
         Pod web: {}
