@@ -118,9 +118,9 @@ def test_host_ports_need_repair_when_their_rules_or_jump_are_missing() -> None:
     assert without_ports([replace(pod, port_mappings=())], "") == []
 
 
-def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
     """The plugin removes them a moment before the rest of the pod's network is gone."""
-    pod = parse_result(cached("/ipam"), NOTED)
+    pod = parse_result(cached("/ipam"), tmp_path / NOTED.name)
     assert pod
     calls: list[str] = []
 
