@@ -42,7 +42,7 @@ class ResourceMetrics:
     async def _nodes(self, context: RequestContext) -> Response:
         only(context, "GET")
         nodes = [self._node(context.name)] if context.name else list(self._objects.cached_list(core.NODE))
-        chosen = _selected(nodes, context)
+        chosen = _selected(nodes, parse_label_selector(context.attributes.label_selector))
         measured = await self._measurements.get(name_of(node) for node in chosen)
         items = [
             self._metrics("NodeMetrics", node, found.at_s, {"usage": _usage(found.node)})
@@ -53,11 +53,12 @@ class ResourceMetrics:
 
     async def _pods(self, context: RequestContext) -> Response:
         only(context, "GET")
+        selector = parse_label_selector(context.attributes.label_selector)
         if context.name:
             pods = [await self._objects.get(core.POD, context.name, context.namespace)]
         else:
-            pods = self._candidates(context.namespace, parse_label_selector(context.attributes.label_selector))
-        chosen = [pod for pod in _selected(pods, context) if node_name(pod)]
+            pods = self._candidates(context.namespace, selector)
+        chosen = [pod for pod in _selected(pods, selector) if node_name(pod)]
         measured = await self._measurements.get(map(node_name, chosen))
         items = []
         for pod in chosen:
@@ -112,8 +113,7 @@ class ResourceMetrics:
         return respond(context, items[0])
 
 
-def _selected(objects: list[Object], context: RequestContext) -> list[Object]:
-    selector = parse_label_selector(context.attributes.label_selector)
+def _selected(objects: list[Object], selector: LabelSelector) -> list[Object]:
     return [obj for obj in objects if selector.matches(labels_of(obj))]
 
 
