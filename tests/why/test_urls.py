@@ -5,7 +5,10 @@ import pytest
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import definitions
 from kajitori.api.kinds import core, networking
+from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.why.explanation import WhyError
+from kajitori.why.reader import Reader
+from kajitori.why.services import service_hops
 from kajitori.why.urls import explain_url
 from tests.support.why import grant, in_cluster, pod
 
@@ -168,3 +171,12 @@ async def test_a_backend_in_another_namespace_is_named(cluster):
     moved, absent = [await explain_url(cluster.client, f"http://shop.test/{each}", "default") for each in backends]
     assert moved.hops[-1].fix.endswith("in one namespace; it is in: kube-public")
     assert absent.hops[-1].fix == "create it, or correct the name"
+
+
+@in_cluster
+async def test_a_missing_service_is_searched_in_other_namespaces(cluster):
+    """The name in a route's backendRef may contain any character."""
+    await cluster.apply(service("web", 80, namespace="kube-public"))
+    for name, fix in {"web": "it is in: kube-public", "db": "correct the name", "web,db": "correct the name"}.items():
+        (hop,) = await service_hops(Reader(cluster.client, []), Backend("default", name, "80"), "")
+        assert hop.fix.endswith(fix), name

@@ -6,6 +6,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of
 from kajitori.api.objects.pods import containers_of, is_ready, is_terminal, phase
+from kajitori.api.selectors.fields import FieldRequirement
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.network.envoy.resources.clusters import Backend, Upstream, find_upstream, ready_addresses
 from kajitori.network.policy.documents import Direction
@@ -140,7 +141,8 @@ async def _policy_hops(reader: Reader, serving: Sequence[tuple[Object, int]], cl
 
 async def _fix_absence(reader: Reader, key: ObjectKey) -> str:
     """A user who may not list all Services gets no note, because the others are only a hint."""
-    namesakes = await Reader(reader.client, []).listed(core.SERVICE, fields=f"metadata.name={key.name}")
+    named = str(FieldRequirement("metadata.name", key.name))
+    namesakes = await Reader(reader.client, []).listed(core.SERVICE, fields=named)
     if others := [namespace_of(each) for each in namesakes or ()]:
         return f"keep the Service and what refers to it in one namespace; it is in: {listed(others)}"
     return "create it, or correct the name"

@@ -46,6 +46,11 @@ def _expression(expression: Object) -> Requirement:
         raise BadRequest(str(error)) from None
 
 
+def describe_expression(expression: Mapping[str, Any]) -> str:
+    """A NodeSelectorRequirement in the words of its manifest, such as `zone In a, b`."""
+    return f"{expression['key']} {expression['operator']} {', '.join(expression.get('values') or ())}".rstrip()
+
+
 def node_selector_requirement(expression: Mapping[str, Any]) -> Requirement:
     """Converts a core/v1 NodeSelectorRequirement, which also has Gt and Lt. The values are not checked again: the API
     has validated them."""

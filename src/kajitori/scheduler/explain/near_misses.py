@@ -6,7 +6,7 @@ import numpy as np
 
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import host_ports_clash
-from kajitori.api.selectors import node_selector_requirement
+from kajitori.api.selectors.label_documents import describe_expression, node_selector_requirement
 from kajitori.api.values import quantity
 from kajitori.api.well_known import TAINT_UNSCHEDULABLE
 from kajitori.scheduler.decide import Profile
@@ -150,7 +150,7 @@ def _labels(pod: PodView, node: str, labels: dict[str, str]) -> Iterator[Obstacl
             )
     unmet_by_term = [
         [
-            f"{each['key']} {each['operator']} {', '.join(each.get('values') or ())}".rstrip() + actual(each["key"])
+            describe_expression(each) + actual(each["key"])
             for field, facts in (("matchExpressions", labels), ("matchFields", {"metadata.name": node}))
             for each in term.get(field) or ()
             if not node_selector_requirement(each).matches(facts)

@@ -6,6 +6,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_of, is_deleting, name_of, uid_of
 from kajitori.api.objects.node_fit import matches_affinity, matches_terms
 from kajitori.api.objects.pods import node_name
+from kajitori.api.selectors.label_documents import describe_expression
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.claims import claims_of, users_of
 from kajitori.why.facts.names import listed
@@ -57,4 +58,4 @@ async def find(pod: Object, view: View) -> Findings:
 
 def _describe_term(term: Object) -> str:
     rules = (*(term.get("matchExpressions") or ()), *(term.get("matchFields") or ()))
-    return " and ".join(" ".join((each["key"], each["operator"], *(each.get("values") or ()))) for each in rules)
+    return " and ".join(map(describe_expression, rules))
