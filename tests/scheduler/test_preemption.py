@@ -4,6 +4,8 @@ import random
 
 import pytest
 
+from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
+from kajitori.api.meta import ObjectKey, key_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.feasibility.preemption import preempt
 from kajitori.scheduler.framework import Nomination
@@ -18,7 +20,10 @@ def attempt(world):
         view = PodView(document)
         decision = world.decide(document)
         assert not decision.node
-        return preempt(view, decision, world.cluster, Profile(), budgets, random.Random(1))
+        for budget in budgets:
+            world.cluster.budgets[key_of(budget)] = budget
+            world.cluster.object_changed(POD_DISRUPTION_BUDGET, None, budget)
+        return preempt(view, decision, world.cluster, Profile(), random.Random(1))
 
     return attempt
 
@@ -100,6 +105,23 @@ def test_budgets_are_broken_last(world, pod, attempt):
     assert _names(attempt(pod(cpu="1", priority=5))) == ["guarded"]
     assert _names(attempt(pod(cpu="1", priority=5), [_budget({"app": "x"}, 0)])) == ["important"]
     assert _names(attempt(pod(cpu="1", priority=5), [_budget({"app": "x"}, 1)])) == ["guarded"]
+
+
+def test_a_budget_stops_protecting_when_it_changes_or_goes(world, pod, attempt):
+    world.node("a", cpu="1")
+    world.node("b", cpu="1")
+    world.run(pod("guarded", cpu="1", labels={"app": "x"}), "a")
+    world.run(pod("important", cpu="1", priority=4), "b")
+    strict, urgent = _budget({"app": "x"}, 0), pod(cpu="1", priority=5)
+    elsewhere = strict | {"metadata": {"name": "b", "namespace": "other"}}
+    released = strict | {"status": {"disruptedPods": {"guarded": "2027-01-01T00:00:00Z"}}}
+    assert _names(attempt(urgent, [elsewhere])) == ["guarded"]
+    for changed in (_budget({"app": "y"}, 0), _budget({}, 0), released):
+        assert _names(attempt(urgent, [strict])) == ["important"]
+        assert _names(attempt(urgent, [changed])) == ["guarded"]
+    assert _names(attempt(urgent, [strict])) == ["important"]
+    world.cluster.object_changed(POD_DISRUPTION_BUDGET, world.cluster.budgets.pop(key_of(strict)), None)
+    assert _names(attempt(urgent)) == ["guarded"]
 
 
 def test_pods_with_a_disruption_budget_are_reprieved_first(world, pod, attempt):
@@ -216,8 +238,8 @@ def test_victims_have_lower_priority_and_are_minimal(world, pod, seed):
     asking = pod(cpu=str(cpu), priority=priority)
     decision, before = world.decide(asking), _placement(world)
     assert not decision.node
-    budgets = [_budget({"app": "x"}, allowed)]
-    preemption = preempt(PodView(asking), decision, world.cluster, Profile(), budgets, random.Random(1))
+    world.cluster.budgets = {ObjectKey("default", "b"): _budget({"app": "x"}, allowed)}
+    preemption = preempt(PodView(asking), decision, world.cluster, Profile(), random.Random(1))
     assert _placement(world) == before
     candidates = [n for n in "abc" if 4 - sum(s for m, s, r in _sizes(world) if m == n and r >= priority) >= cpu]
     assert bool(preemption.node) is bool(candidates)

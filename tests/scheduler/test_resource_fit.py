@@ -24,7 +24,8 @@ class LooksAtPods(Filter):
 
 def _budget(rng):
     spec = {"selector": {"matchLabels": {"app": rng.choice("xy")}}}
-    return {"metadata": {"namespace": "default"}, "spec": spec, "status": {"disruptionsAllowed": rng.randint(0, 1)}}
+    metadata = {"namespace": "default", "name": "budget"}
+    return {"metadata": metadata, "spec": spec, "status": {"disruptionsAllowed": rng.randint(0, 1)}}
 
 
 def _crowded(world, pod, rng):

@@ -67,6 +67,9 @@ class SelectorIndex(Generic[K]):
         if not self._label_keys[namespace]:
             del self._label_keys[namespace]
 
+    def selector(self, key: K) -> LabelSelector:
+        return self._selectors[key][1]
+
     def selecting(self, namespace: str, labels: Mapping[str, str]) -> list[K]:
         return [
             key

@@ -3,9 +3,10 @@
 from typing import Any
 
 from kajitori.api.kinds import apps, core
-from kajitori.api.meta import Object, ObjectKey, controller_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, controller_of, key_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_selector, from_label_set
+from kajitori.api.selectors.indexes import SelectorIndex
 from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.model.cluster import Cluster, Tracker
@@ -23,7 +24,7 @@ class DefaultSelectors(Tracker):
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
-        self._services: dict[str, dict[str, LabelSelector]] = {}
+        self._services = SelectorIndex[ObjectKey]()
         self._known: BoundedCache[tuple[Any, ...], LabelSelector | None] = BoundedCache(SELECTORS_MAX)
 
     def selector(self, pod: PodView) -> LabelSelector | None:
@@ -37,7 +38,7 @@ class DefaultSelectors(Tracker):
         return self._known[key]
 
     def _find(self, pod: PodView, owner: Object) -> LabelSelector | None:
-        selectors = [each for each in self._services.get(pod.namespace, {}).values() if each.matches(pod.labels)]
+        selectors = list(map(self._services.selector, self._services.selecting(pod.namespace, pod.labels)))
         kind = _CONTROLLERS.get(owner.get("kind", ""))
         if kind and (found := self.cluster.objects(kind).get(ObjectKey(pod.namespace, owner.get("name", "")))):
             parse = from_label_set if kind is core.REPLICATION_CONTROLLER else from_label_selector
@@ -51,10 +52,7 @@ class DefaultSelectors(Tracker):
             return
         self._known.clear()
         if resource is core.SERVICE and (service := new or old):
-            in_namespace = self._services.setdefault(namespace_of(service), {})
             if now:
-                in_namespace[name_of(service)] = from_label_set(now)
+                self._services.put(key_of(service), namespace_of(service), from_label_set(now))
             else:
-                in_namespace.pop(name_of(service), None)
-            if not in_namespace:
-                del self._services[namespace_of(service)]
+                self._services.drop(key_of(service))

@@ -6,16 +6,15 @@ as possible, disruption budgets broken only when there is no other way.
 
 import random
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 import numpy as np
 from numpy.typing import NDArray
 
-from kajitori.api.meta import Object, condition_of, namespace_of
-from kajitori.api.selectors import LabelSelector, from_label_selector
-from kajitori.api.selectors.indexes import SelectorIndex
+from kajitori.api.meta import condition_of
 from kajitori.kit.once import once
+from kajitori.scheduler.feasibility.budgets import Budgets
 from kajitori.scheduler.feasibility.filtering import availability, away, nominated_before, placed
 from kajitori.scheduler.feasibility.resource_fit import FreeResources, free_resources
 from kajitori.scheduler.framework import Cluster, Decision, Filtering, Remedy
@@ -39,26 +38,6 @@ class CandidateLimit:
 
     def of(self, nodes: int) -> int:
         return max(nodes * self.percent // 100, self.least)
-
-
-@dataclass(slots=True)
-class Budget:
-    """A PodDisruptionBudget: how many more of its pods may leave; pods in `released` have already been counted."""
-
-    namespace: str
-    selector: LabelSelector
-    allowed: int
-    released: frozenset[str]
-
-
-def budget_of(document: Object) -> Budget:
-    status = document.get("status") or {}
-    return Budget(
-        namespace_of(document),
-        from_label_selector(document["spec"].get("selector")),
-        status.get("disruptionsAllowed") or 0,
-        frozenset(status.get("disruptedPods") or ()),
-    )
 
 
 @dataclass
@@ -92,7 +71,6 @@ class _Search:
     pod: PodView
     profile: Filtering
     cluster: Cluster
-    budgets: Sequence[Budget]
     reasons: Counter[str] = field(default_factory=Counter)
 
     @once
@@ -100,13 +78,8 @@ class _Search:
         return free_resources(self.profile.filters, self.pod, self.cluster)
 
     @once
-    def _selectors(self) -> SelectorIndex[int]:
-        """Their keys are positions in `budgets`. As in upstream's scheduler, an empty selector covers no pod."""
-        index = SelectorIndex[int]()
-        for number, budget in enumerate(self.budgets):
-            if not budget.selector.empty:
-                index.put(number, budget.namespace, budget.selector)
-        return index
+    def _budgets(self) -> Budgets:
+        return self.cluster.tracker(Budgets, replay=False)
 
     def candidates(self, rows: Rows) -> Iterator[_Candidate]:
         """Nodes with nominated pods come last: in a burst of preemptions there are many, and they rarely help.
@@ -117,7 +90,7 @@ class _Search:
             return
         pod, cluster, free, nodes = self.pod, self.cluster, self._free, self.cluster.nodes
         taken = cluster.nominated.reserved("pods", pod)[rows] > 0
-        keeps = free.allowed if free and not self.budgets else None
+        keeps = free.allowed if free and self._budgets.is_empty else None
         request = free and free.filter, pod.requests_key, pod.priority, nodes.delegated
         known: dict[int, tuple[object, _Candidate | _Reasons]] = nodes.while_nodes_stay("preemption results", dict)
         failed: _Reasons = []
@@ -141,7 +114,7 @@ class _Search:
         """The fewest pods that must leave this node."""
         nodes, free = self.cluster.nodes, self._free
         lower = sorted((p for p in nodes.pods[row].values() if p.priority < self.pod.priority), key=_rank)
-        violating, harmless = self._by_budgets(lower)
+        violating, harmless = self._budgets.divide(lower)
         if free and free.allowed[row] and (free.decides_among_nominated or not promised):
             victims = self._by_sums(free, row, (*violating, *harmless), promised)
         else:
@@ -186,21 +159,6 @@ class _Search:
         nodes.remove_pod(pod.uid)
         return False
 
-    def _by_budgets(self, pods: Sequence[PodView]) -> tuple[list[PodView], list[PodView]]:
-        """Divides pods into those whose eviction would break a budget, and the others."""
-        if not self.budgets:
-            return [], list(pods)
-        spent = Counter[int]()
-        violating: list[PodView] = []
-        harmless: list[PodView] = []
-        for pod in pods:
-            selecting = self._selectors.selecting(pod.namespace, pod.labels) if pod.labels else ()
-            covering = [number for number in selecting if pod.name not in self.budgets[number].released]
-            spent.update(covering)
-            is_violating = any(spent[number] > self.budgets[number].allowed for number in covering)
-            (violating if is_violating else harmless).append(pod)
-        return violating, harmless
-
 
 def is_preempted(pod: PodView) -> bool:
     condition = condition_of(pod.document, "DisruptionTarget") or {}
@@ -225,14 +183,13 @@ def preempt(
     rejection: Decision,
     cluster: Cluster,
     profile: Filtering,
-    budgets: Iterable[Object],
     rng: random.Random,
     enough: CandidateLimit = CandidateLimit(),
 ) -> Remedy:
-    """Find a node and victims for a pod that the decision rejected. `budgets` are all PodDisruptionBudgets."""
+    """Find a node and victims for a pod that the decision rejected."""
     if why := _ineligible(pod, cluster, rejection):
         return Remedy(f"preemption: {why}")
-    search = _Search(pod, profile, cluster, [budget_of(document) for document in budgets])
+    search = _Search(pod, profile, cluster)
     found = _candidates(search, rejection.preemptible, enough, rng)
     if rejection.victims is not None and found:
         found = list(_chosen(rejection.victims, cluster))
@@ -254,7 +211,7 @@ def proposals(
     """Maps a node to the pods to evict and the number of budgets that would break, for extenders to choose from."""
     if _ineligible(pod, cluster, rejection):
         return {}
-    search = _Search(pod, profile, cluster, [budget_of(document) for document in cluster.budgets.values()])
+    search = _Search(pod, profile, cluster)
     found = _candidates(search, rejection.preemptible, CandidateLimit(), rng)
     return {cluster.nodes.names[candidate.row]: (candidate.victims, candidate.violations) for candidate in found}
 

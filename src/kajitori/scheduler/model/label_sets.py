@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.model.pod_view import PodView
-from kajitori.scheduler.model.terms import Anchor, Term, anchors_of
+from kajitori.scheduler.model.terms import Anchor, Term, anchor_choices
 
 _LabelSet = tuple[object, ...]
 """Namespace, whether the pods are being deleted, and labels with their values."""
@@ -60,11 +60,12 @@ class LabelSets:
                 yield alike.rows
 
     def _candidates(self, term: Term) -> list[_LabelSet]:
-        anchors = anchors_of(term)
-        if any(namespace == "" for namespace, _, _ in anchors):
+        """Those with the rarest label that the term requires."""
+        choices = anchor_choices(term)
+        if any(namespace == "" for namespace, _, _ in choices[0]):
             return list(self._sets)
-        found = self._having(anchors[0][1])
-        return [labels for anchor in anchors for labels in found.get(anchor, ())]
+        found = [[self._having(anchor[1]).get(anchor, {}) for anchor in anchors] for anchors in choices]
+        return [labels for some in min(found, key=lambda parts: sum(map(len, parts))) for labels in some]
 
     def _having(self, label: str) -> dict[Anchor, dict[_LabelSet, None]]:
         found = self._by_label.get(label)

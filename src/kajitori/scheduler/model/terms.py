@@ -35,36 +35,38 @@ def _parts(term: Term) -> tuple[AffinityTerm, ...]:
     return term.terms if isinstance(term, AllOf) else (term,)
 
 
-def anchors_of(term: Term) -> list[Anchor]:
-    """Anchors of which every selected pod has one; all of them are for the same label."""
+def anchor_choices(term: Term) -> list[list[Anchor]]:
+    """For each label that the term requires, the anchors of which every selected pod has one."""
     first = _parts(term)[0]
     namespaces = [""]
     if first.namespaces is not None and first.namespace_selector is None:
         namespaces = sorted(first.namespaces)
-    for requirement in first.selector.requirements:
-        if requirement.operator == IN:
-            return [(namespace, requirement.key, v) for namespace in namespaces for v in requirement.values]
-    return [ANYWHERE]
+    return [
+        [(namespace, each.key, value) for namespace in namespaces for value in each.values]
+        for each in first.selector.requirements
+        if each.operator == IN
+    ] or [[ANYWHERE]]
 
 
 class TermIndex(Generic[K]):
-    """Terms by key, indexed by one label that each of them requires."""
+    """Terms by key. Each is indexed by the label that it requires with the fewest others, because the workloads of a
+    chart share most of their labels."""
 
     def __init__(self) -> None:
-        self._terms: dict[K, Term] = {}
+        self._terms: dict[K, tuple[Term, list[Anchor]]] = {}
         self._by_anchor: dict[Anchor, dict[K, None]] = {}
 
     def add(self, key: K, term: Term) -> None:
-        self._terms[key] = term
-        for anchor in anchors_of(term):
+        anchors = min(anchor_choices(term), key=lambda some: sum(len(self._by_anchor.get(each, ())) for each in some))
+        self._terms[key] = term, anchors
+        for anchor in anchors:
             self._by_anchor.setdefault(anchor, {})[key] = None
 
     def discard(self, key: K) -> None:
-        term = self._terms.pop(key, None)
-        for anchor in anchors_of(term) if term else ():
-            keys = self._by_anchor[anchor]
-            keys.pop(key, None)
-            if not keys:
+        _, anchors = self._terms.pop(key)
+        for anchor in anchors:
+            del self._by_anchor[anchor][key]
+            if not self._by_anchor[anchor]:
                 del self._by_anchor[anchor]
 
     def selecting(self, pod: PodView, namespaces: Mapping[str, Mapping[str, str]]) -> Iterator[K]:
@@ -75,5 +77,5 @@ class TermIndex(Generic[K]):
             found |= self._by_anchor.get((pod.namespace, label, value), {})
             found |= self._by_anchor.get(("", label, value), {})
         for key in found:
-            if self._terms[key].matches(pod, namespaces):
+            if self._terms[key][0].matches(pod, namespaces):
                 yield key

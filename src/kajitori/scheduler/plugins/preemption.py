@@ -18,4 +18,4 @@ class DefaultPreemption(PostFilter):
     def remedy(
         self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
-        return preempt(pod, refusal, cluster, profile, cluster.budgets.values(), rng, self._enough)
+        return preempt(pod, refusal, cluster, profile, rng, self._enough)
