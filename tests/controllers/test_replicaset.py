@@ -177,6 +177,32 @@ def test_a_new_orphan_beyond_the_wanted_number_is_adopted_then_deleted(loops: An
     loops.run([ReplicaSetController], scenario)
 
 
+def test_an_orphan_is_adopted_by_a_later_owner_and_after_a_change_of_its_selector(loops: Any) -> None:
+    """An owner without replicas deletes what it adopts."""
+
+    def relabel(owner: dict[str, Any]) -> None:
+        owner["spec"]["selector"] = owner["spec"]["template"]["metadata"]["labels"] = {"app": "next"}
+
+    async def is_adopted(name: str, app: str) -> bool:
+        pod = make_pod(name, node="")
+        pod["metadata"]["labels"] = {"app": app}
+        loops.api.put(POD, pod)
+        await loops.settle()
+        return name not in [each["metadata"]["name"] for each in loops.api.all(POD)]
+
+    async def scenario() -> None:
+        assert not await is_adopted("bystander", "other")
+        loops.api.put(REPLICATION_CONTROLLER, make_set(0, selector={"app": "web"}))
+        await loops.settle()
+        assert await is_adopted("first", "web")
+        loops.api.edit(REPLICATION_CONTROLLER, "web", relabel)
+        await loops.settle()
+        assert await is_adopted("second", "next")
+        assert not await is_adopted("third", "web")
+
+    loops.run([ReplicationControllerController], scenario)
+
+
 def test_quota_rejection_is_tried_once_per_sync_and_shown_as_a_condition(loops: Any) -> None:
     def reject(verb: str, resource: Any, obj: Any) -> None:
         if verb == "create" and resource.plural == "pods":

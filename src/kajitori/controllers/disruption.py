@@ -24,7 +24,7 @@ from kajitori.api.selectors import from_label_selector, from_label_set
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
-from kajitori.controllers.label_matches import LabelMatches, selector_of
+from kajitori.controllers.label_matches import Selectors, selected_pods, selector_of
 from kajitori.controllers.replicas import replicas_of, resolve
 
 # An eviction that was granted no longer counts if the pod's deletion has not begun within this time.
@@ -130,7 +130,8 @@ class DisruptionController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.budgets = context.informer(POD_DISRUPTION_BUDGET)
-        self._matches = LabelMatches(self.budgets, context.informer(POD))
+        self.pods = context.informer(POD)
+        self._selectors = Selectors(self.budgets, selector_of)
         self.events = context.recorder("controllermanager")
         for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER):
             context.informer(resource)
@@ -138,30 +139,27 @@ class DisruptionController(Controller):
     def sources(self) -> Iterable[Source]:
         return (
             own(POD_DISRUPTION_BUDGET),
-            mapped(POD, self._covering, changed=_matters, only=self.budgets.beside()),
+            mapped(POD, self._selectors.matching, changed=_matters, only=self.budgets.beside()),
             *(
                 mapped(resource, self._depending_on, changed=_resized, only=self.budgets.beside())
                 for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER)
             ),
         )
 
-    def _covering(self, pod: Object) -> list[ObjectKey]:
-        return [key_of(budget) for budget in self._matches.selecting(pod)]
-
     def _depending_on(self, owner: Object) -> list[ObjectKey]:
         """The budgets that count the size of this controller, because they cover one of its pods."""
         given = owner["spec"].get("selector")
         selector = from_label_set(given) if owner["apiVersion"] == "v1" else from_label_selector(given)
-        pods = {frozenset(labels_of(pod).items()): pod for pod in self._matches.pods(namespace_of(owner), selector)}
-        return [
-            key_of(budget) for pod in pods.values() for budget in self._matches.selecting(pod) if needs_scale(budget)
-        ]
+        selected = selected_pods(self.pods, namespace_of(owner), selector)
+        pods = {frozenset(labels_of(pod).items()): pod for pod in selected}
+        budgets = (self.budgets.get(key) for pod in pods.values() for key in self._selectors.matching(pod))
+        return [key_of(budget) for budget in budgets if budget and needs_scale(budget)]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         budget = self.budgets.get(key)
         if budget is None:
             return None
-        pods = self._matches.pods(key.namespace, selector_of(budget))
+        pods = selected_pods(self.pods, key.namespace, selector_of(budget))
         now_s = self.clock.now()
         if not pods:
             self.events.event(budget, "Normal", "NoPods", "No matching pods found")

@@ -1,34 +1,42 @@
 """Pairs pods with the objects that select them, without comparing each pod with each selector of its namespace."""
 
-from collections.abc import Iterator
+from collections.abc import Callable
 
-from kajitori.api.meta import Object, labels_of, namespace_of
-from kajitori.api.selectors import IN, LabelSelector, from_label_selector
-from kajitori.api.selectors.indexes import required_labels
+from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, namespace_of
+from kajitori.api.selectors import IN, NOTHING, LabelSelector, from_label_selector, from_label_set
+from kajitori.api.selectors.indexes import SelectorIndex
 from kajitori.client.informer import Informer
+from kajitori.client.interface import WatchEventType
+from kajitori.kit.once import once
 
-_BY_LABEL, _BY_KEYS, _BY_VALUES = "label", "selector-keys", "selector-values"
+SelectorOf = Callable[[Object], LabelSelector]
+_BY_LABEL = "label"
 
 
-class LabelMatches:
-    """`selecting` has objects with a metav1.LabelSelector in `spec.selector`. Selectors that name no value, such as
-    `Exists`, are still compared with every pod."""
+class Selectors:
+    """The `spec.selector` of an informer's objects. They are indexed at the first use. Do not use it in a handler of
+    the same informer, which may run before the index has the change."""
 
-    def __init__(self, selecting: Informer, pods: Informer) -> None:
-        self._selecting, self._pods = selecting, pods
-        selecting.add_index(_BY_KEYS, _keys)
-        selecting.add_index(_BY_VALUES, _values)
+    def __init__(self, informer: Informer, parse: SelectorOf) -> None:
+        self._informer = informer
+        self._parse = parse
 
-    def selecting(self, pod: Object) -> Iterator[Object]:
-        labels = labels_of(pod)
-        for keys in self._selecting.index_values(_BY_KEYS):
-            wanted = " ".join([namespace_of(pod), *(f"{key}={labels.get(key)}" for key in keys.split())])
-            yield from (
-                each for each in self._selecting.by_index(_BY_VALUES, wanted) if selector_of(each).matches(labels)
-            )
+    def matching(self, obj: Object) -> list[ObjectKey]:
+        """The objects that select this one."""
+        return self._index.selecting(namespace_of(obj), labels_of(obj))
 
-    def pods(self, namespace: str, selector: LabelSelector) -> list[Object]:
-        return selected_pods(self._pods, namespace, selector)
+    @once
+    def _index(self) -> SelectorIndex[ObjectKey]:
+        index = SelectorIndex[ObjectKey]()
+
+        def follow(change: WatchEventType, obj: Object, old: Object | None) -> None:
+            if change is WatchEventType.DELETED:
+                index.drop(key_of(obj))
+            elif old is None or obj["spec"].get("selector") != old["spec"].get("selector"):
+                index.put(key_of(obj), namespace_of(obj), self._parse(obj))
+
+        self._informer.subscribe(follow)
+        return index
 
 
 def selected_pods(pods: Informer, namespace: str, selector: LabelSelector) -> list[Object]:
@@ -47,18 +55,15 @@ def selected_pods(pods: Informer, namespace: str, selector: LabelSelector) -> li
 
 
 def selector_of(obj: Object) -> LabelSelector:
+    """For a metav1.LabelSelector in `spec.selector`."""
     return from_label_selector(obj["spec"].get("selector"))
+
+
+def label_set_of(obj: Object) -> LabelSelector:
+    """For a Service or ReplicationController, whose empty selector selects nothing."""
+    labels = obj["spec"].get("selector")
+    return from_label_set(labels) if labels else NOTHING
 
 
 def _labels(pod: Object) -> list[str]:
     return [f"{namespace_of(pod)} {key}={value}" for key, value in labels_of(pod).items()]
-
-
-def _keys(obj: Object) -> list[str]:
-    return [" ".join(labels) for labels in required_labels(selector_of(obj))[:1]]
-
-
-def _values(obj: Object) -> list[str]:
-    return [
-        " ".join([namespace_of(obj), *map("=".join, labels.items())]) for labels in required_labels(selector_of(obj))
-    ]

@@ -19,8 +19,8 @@ from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector
 from kajitori.client.informer import Informer
 from kajitori.controllers.context import BY_CONTROLLER, Context, orphans_of
+from kajitori.controllers.label_matches import Selectors
 
-SelectorOf = Callable[[Object], LabelSelector]
 Test = Callable[[Object], bool]
 
 
@@ -96,12 +96,9 @@ def candidates(informer: Informer, owner: Object) -> list[Object]:
     ]
 
 
-def adopters(informer: Informer, obj: Object, selector_of_owner: SelectorOf) -> list[ObjectKey]:
-    """Owners in the object's namespace that may adopt it; none if it has a controller."""
-    if controller_of(obj) is not None:
-        return []
-    labels = labels_of(obj)
-    return [key_of(owner) for owner in informer.list(namespace_of(obj)) if selector_of_owner(owner).matches(labels)]
+def adopters(owners: Selectors, obj: Object) -> list[ObjectKey]:
+    """The owners that may adopt the object; none if it has a controller."""
+    return [] if controller_of(obj) else owners.matching(obj)
 
 
 def _owners(obj: Object) -> list[Object]:

@@ -9,11 +9,12 @@ from kajitori.api.kinds.core import POD, REPLICATION_CONTROLLER
 from kajitori.api.meta import Object, ObjectKey, condition_of, controller_of, is_deleting, labels_of, name_of, uid_of
 from kajitori.api.objects.pods import is_active, is_ready, is_terminal
 from kajitori.api.resource import Resource
-from kajitori.api.selectors import LabelSelector, from_label_selector, from_label_set
+from kajitori.api.selectors import from_label_set
 from kajitori.api.times import timestamp
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.label_matches import Selectors, label_set_of, selector_of
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import deletion_order, is_available, next_available_s, pod_from_template
 from kajitori.controllers.replicas import replicas_of
@@ -89,24 +90,22 @@ class ReplicaSetController(Controller):
     """A slow start has few writes in flight. With 20 workers, the API server is idle a fifth of the time."""
     resource: ClassVar[Resource] = REPLICA_SET
     counts_terminating: ClassVar[bool] = True
+    selector_of = staticmethod(selector_of)
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.owners = context.index_by_controller(self.resource)
         self.pods = context.index_by_controller(POD)
         self.events = context.recorder(self.name)
+        self._selectors = Selectors(self.owners, self.selector_of)
         self._starting: dict[ObjectKey, _Starting] = {}
 
     def sources(self) -> Iterable[Source]:
         return (
             own(self.resource),
             owned(POD, self.resource.kind, self._cannot_wait),
-            mapped(POD, lambda pod: adopters(self.owners, pod, self.selector_of), only=ORPHANS),
+            mapped(POD, lambda pod: adopters(self._selectors, pod), only=ORPHANS),
         )
-
-    @staticmethod
-    def selector_of(owner: Object) -> LabelSelector:
-        return from_label_selector(owner["spec"].get("selector"))
 
     def _cannot_wait(self, pod: Object, old: Object) -> bool:
         """Whether a pod's change needs a reconciliation now. If it only became ready, and others have yet to, the set
@@ -216,8 +215,4 @@ class ReplicationControllerController(ReplicaSetController):
     workers = Controller.workers
     resource = REPLICATION_CONTROLLER
     counts_terminating = False
-
-    @staticmethod
-    def selector_of(owner: Object) -> LabelSelector:
-        selector = owner["spec"].get("selector")
-        return from_label_set(selector) if selector else from_label_selector(None)
+    selector_of = staticmethod(label_set_of)

@@ -15,7 +15,7 @@ from typing import Any
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.kinds.apps import DEPLOYMENT
 from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
-from kajitori.api.kinds.core import NAMESPACE, POD
+from kajitori.api.kinds.core import NAMESPACE, POD, SERVICE
 from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.meta import Object, condition_is, name_of
 from kajitori.api.objects.pods import is_ready
@@ -87,12 +87,14 @@ async def crds(size: int) -> Costs:
 
 
 async def budgets(size: int) -> Costs:
-    """The nodes are full."""
+    """Each workload also has a Service. The nodes are full."""
     async with simulated_cluster(nodes=size * REPLICAS // PODS_PER_NODE, heartbeat_s=600) as cluster:
         client = cluster.client
         for number in range(size):
             spec = {"maxUnavailable": 1, "selector": {"matchLabels": _labels(number)}}
             await client.create(POD_DISRUPTION_BUDGET, {"metadata": {"name": f"app-{number}"}, "spec": spec}, "default")
+            spec = {"selector": _labels(number), "ports": [{"port": 80}]}
+            await client.create(SERVICE, {"metadata": {"name": f"app-{number}"}, "spec": spec}, "default")
         await _deploy(cluster, range(size - SAMPLE))
         last = (client.create(DEPLOYMENT, _deployment(number), "default") for number in range(size - SAMPLE, size))
         costs = {"roll out a Deployment": await _measure(cluster, last)}

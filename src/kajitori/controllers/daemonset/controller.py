@@ -8,7 +8,6 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, labels_of, name_of
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import phase
-from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
@@ -16,6 +15,7 @@ from kajitori.controllers.controller import ORPHANS, Controller, Source, is_name
 from kajitori.controllers.daemonset.placement import make_pod
 from kajitori.controllers.daemonset.plan import plan, status_of
 from kajitori.controllers.history import History, pod_hash
+from kajitori.controllers.label_matches import Selectors, selector_of
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import next_available_s
 from kajitori.kit.backoff import Backoff
@@ -47,6 +47,7 @@ class DaemonSetController(Controller):
         self.nodes = context.informer(NODE)
         self.history = History(context, DAEMON_SET, LABEL_CONTROLLER_REVISION_HASH)
         self.events = context.recorder(self.name)
+        self._selectors = Selectors(self.sets, selector_of)
         self._failures: dict[ObjectKey, dict[str, Failures]] = {}
         """Failures by DaemonSet and node."""
 
@@ -55,7 +56,7 @@ class DaemonSetController(Controller):
             own(DAEMON_SET),
             owned(POD, "DaemonSet"),
             owned(CONTROLLER_REVISION, "DaemonSet"),
-            mapped(POD, lambda pod: adopters(self.sets, pod, _selector_of), only=ORPHANS),
+            mapped(POD, lambda pod: adopters(self._selectors, pod), only=ORPHANS),
             mapped(NODE, lambda _: [key_of(s) for s in self.sets.list()], changed=_placement_changed),
         )
 
@@ -64,7 +65,7 @@ class DaemonSetController(Controller):
         if daemonset is None:
             self._failures.pop(key, None)
             return None
-        selector = _selector_of(daemonset)
+        selector = selector_of(daemonset)
         pods = await claim(self.context, DAEMON_SET, daemonset, selector, POD)
         if selector.empty or is_deleting(daemonset):
             return None
@@ -151,10 +152,6 @@ class DaemonSetController(Controller):
     async def _delete(self, daemonset: Object, pod: Object) -> None:
         await self.writes.delete(POD, pod)
         self.events.event(daemonset, "Normal", "SuccessfulDelete", f"Deleted pod: {name_of(pod)}")
-
-
-def _selector_of(daemonset: Object) -> LabelSelector:
-    return from_label_selector(daemonset["spec"]["selector"])
 
 
 def _placement_changed(new: Object, old: Object) -> bool:

@@ -18,7 +18,7 @@ from kajitori.api.meta import (
     uid_of,
 )
 from kajitori.api.objects.pods import is_terminal
-from kajitori.api.selectors import LabelSelector, from_label_selector
+from kajitori.api.selectors import from_label_selector
 from kajitori.api.well_known import ANNOTATION_REVISION
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import BY_CONTROLLER, Context
@@ -27,6 +27,7 @@ from kajitori.controllers.deployment import revisions, scaling
 from kajitori.controllers.deployment import status as statuses
 from kajitori.controllers.deployment.scaling import Resize
 from kajitori.controllers.deployment.status import Rollout
+from kajitori.controllers.label_matches import Selectors, selector_of
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.replicas import replicas_of
 
@@ -41,12 +42,13 @@ class DeploymentController(Controller):
         self.replica_sets = context.index_by_controller(REPLICA_SET)
         self.pods = context.index_by_controller(POD)
         self.events = context.recorder(self.name)
+        self._selectors = Selectors(self.deployments, selector_of)
 
     def sources(self) -> Iterable[Source]:
         return (
             own(DEPLOYMENT),
             owned(REPLICA_SET, "Deployment"),
-            mapped(REPLICA_SET, lambda rs: adopters(self.deployments, rs, _selector_of)),
+            mapped(REPLICA_SET, lambda rs: adopters(self._selectors, rs)),
         )
 
     def attach(self) -> None:
@@ -83,7 +85,7 @@ class DeploymentController(Controller):
                 "This deployment is selecting all pods. A non-empty selector is required.",
             )
             return None
-        sets = await claim(self.context, DEPLOYMENT, deployment, _selector_of(deployment), REPLICA_SET)
+        sets = await claim(self.context, DEPLOYMENT, deployment, selector_of(deployment), REPLICA_SET)
         if is_deleting(deployment):
             return await self._sync_status(deployment, sets, judge_progress=False)
         deployment = await self.writes.update_status(
@@ -264,7 +266,3 @@ def _is_creation_unreported(deployment: Object, new: Object) -> bool:
     reason = (condition_of(deployment, "Progressing") or {}).get("reason")
     is_newer = 0 < revisions.revision_of(deployment) < revisions.revision_of(new)
     return reason == statuses.FAILED_CREATE or (is_newer and reason != statuses.PAUSED)
-
-
-def _selector_of(deployment: Object) -> LabelSelector:
-    return from_label_selector(deployment["spec"]["selector"])

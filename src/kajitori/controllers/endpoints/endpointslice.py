@@ -21,9 +21,9 @@ from kajitori.controllers.endpoints.service_pods import (
     pod_ips,
     ports,
     publishes_unready,
-    selects,
 )
 from kajitori.controllers.endpoints.trigger_times import TriggerTimes, stamp
+from kajitori.controllers.label_matches import Selectors, label_set_of, selected_pods
 from kajitori.controllers.nodes.lifecycle import BY_NODE, pod_node
 
 MANAGER = "endpointslice-controller.k8s.io"
@@ -48,6 +48,7 @@ class EndpointSliceController(Controller):
         self.slices.add_index(BY_SERVICE, slice_service_keys)
         self.pods.add_index(BY_NODE, pod_node)
         self.events = context.recorder(self.name)
+        self._selectors = Selectors(self.services, label_set_of)
         self._times = TriggerTimes()
         self._hints_reported: dict[ObjectKey, dict[str, tuple[str, str, str]]] = {}
         """The last event about topology hints, by Service and address type."""
@@ -55,7 +56,7 @@ class EndpointSliceController(Controller):
     def sources(self) -> Iterable[Source]:
         return (
             own(SERVICE, changed=_service_changed),
-            mapped(POD, self._selecting, changed=matters, only=self.services.beside()),
+            mapped(POD, self._selectors.matching, changed=matters, only=self.services.beside()),
             mapped(ENDPOINT_SLICE, _service_of),
             mapped(NODE, self._served_from, changed=lambda new, old: _zone(new) != _zone(old)),
             mapped(
@@ -63,13 +64,9 @@ class EndpointSliceController(Controller):
             ),
         )
 
-    def _selecting(self, pod: Object) -> list[ObjectKey]:
-        labels = labels_of(pod)
-        return [key_of(s) for s in self.services.list(namespace_of(pod)) if selects(s, labels)]
-
     def _served_from(self, node: Object) -> Iterable[ObjectKey]:
         """The Services of the pods on the node: the node may have appeared, or its zone may have changed."""
-        return {key for pod in self.pods.by_index(BY_NODE, name_of(node)) for key in self._selecting(pod)}
+        return {key for pod in self.pods.by_index(BY_NODE, name_of(node)) for key in self._selectors.matching(pod)}
 
     def _balanced(self, node: Object) -> list[ObjectKey]:
         """Services whose endpoints are distributed by the CPUs of the zones."""
@@ -84,7 +81,7 @@ class EndpointSliceController(Controller):
         if not service["spec"].get("selector") or service["spec"].get("type") == "ExternalName":
             return None
         present = [s for s in self.slices.by_index(BY_SERVICE, f"{MANAGER} {key}") if not is_deleting(s)]
-        pods = [pod for pod in self.pods.list(key.namespace) if selects(service, labels_of(pod))]
+        pods = selected_pods(self.pods, key.namespace, label_set_of(service))
         # Slices of an earlier Service of that name are about to be garbage-collected, so nothing may be put into them.
         mine = [piece for piece in present if _belongs_to(piece, service)]
         todo = slices.plan(

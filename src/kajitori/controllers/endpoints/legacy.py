@@ -30,9 +30,9 @@ from kajitori.controllers.endpoints.service_pods import (
     pod_ips,
     ports,
     publishes_unready,
-    selects,
 )
 from kajitori.controllers.endpoints.trigger_times import TriggerTimes, stamp
+from kajitori.controllers.label_matches import Selectors, label_set_of, selected_pods
 
 MANAGER = "endpoint-controller"
 OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity"
@@ -47,18 +47,15 @@ class EndpointsController(Controller):
         self.services = context.informer(SERVICE)
         self.pods = context.informer(POD)
         self.endpoints = context.informer(ENDPOINTS)
+        self._selectors = Selectors(self.services, label_set_of)
         self._times = TriggerTimes()
 
     def sources(self) -> Iterable[Source]:
         return (
             own(SERVICE, changed=lambda new, old: new["spec"] != old["spec"] or labels_of(new) != labels_of(old)),
-            mapped(POD, self._selecting, changed=matters, only=self.services.beside()),
+            mapped(POD, self._selectors.matching, changed=matters, only=self.services.beside()),
             mapped(ENDPOINTS, self._mine),
         )
-
-    def _selecting(self, pod: Object) -> list[ObjectKey]:
-        labels = labels_of(pod)
-        return [key_of(s) for s in self.services.list(namespace_of(pod)) if selects(s, labels)]
 
     def _mine(self, endpoints: Object) -> list[ObjectKey]:
         """Endpoints with a Service, and this controller's leftovers; none that a user wrote ahead of the Service."""
@@ -75,7 +72,7 @@ class EndpointsController(Controller):
             return None
         if not service["spec"].get("selector") or service["spec"].get("type") == "ExternalName":
             return None
-        pods = [p for p in self.pods.list(key.namespace) if selects(service, labels_of(p))]
+        pods = selected_pods(self.pods, key.namespace, label_set_of(service))
         wanted, time = make_endpoints(service, list(filter(may_serve, pods)), present), self._times.of(service, pods)
         if wanted == present:
             return None

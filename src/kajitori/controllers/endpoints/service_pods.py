@@ -1,6 +1,6 @@
 """Describes a pod as an endpoint of a Service: addresses, conditions, ports. Pure."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import is_ready, is_sidecar, is_terminal, node_name
@@ -107,12 +107,6 @@ def target_port(port: Object, pod: Object) -> int | None:
 def _port_bearers(pod: Object) -> Iterable[Object]:
     yield from pod["spec"].get("containers") or ()
     yield from (c for c in pod["spec"].get("initContainers") or () if is_sidecar(c))
-
-
-def selects(service: Object, labels: Mapping[str, str]) -> bool:
-    """Whether the Service selects pods with these labels. A Service without a selector selects none."""
-    selector = service["spec"].get("selector")
-    return bool(selector) and all(labels.get(key) == value for key, value in selector.items())
 
 
 def matters(new: Object, old: Object) -> bool:

@@ -5,7 +5,6 @@ from collections.abc import Iterable
 from kajitori.api.kinds.batch import JOB
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, ObjectKey, condition_of, is_deleting, key_of, name_of, uid_of
-from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
@@ -15,6 +14,7 @@ from kajitori.controllers.job.failures import Failures
 from kajitori.controllers.job.orphans import is_managed_elsewhere, release
 from kajitori.controllers.job.plan import is_finished, plan
 from kajitori.controllers.job.pods import FINALIZER, make_pod
+from kajitori.controllers.label_matches import Selectors, selector_of
 from kajitori.controllers.ownership import adopters, claim
 
 
@@ -26,6 +26,7 @@ class JobController(Controller):
         self.jobs = context.informer(JOB)
         self.pods = context.index_by_controller(POD)
         self.events = context.recorder(self.name)
+        self._selectors = Selectors(self.jobs, selector_of)
         self._failures: dict[ObjectKey, tuple[str, Failures]] = {}
         """Each Job's uid and its failures for the backoff. After a restart they are derived from the remaining pods."""
 
@@ -33,7 +34,7 @@ class JobController(Controller):
         return (
             own(JOB),
             owned(POD, "Job"),
-            mapped(POD, lambda pod: adopters(self.jobs, pod, _selector_of), only=ORPHANS),
+            mapped(POD, lambda pod: adopters(self._selectors, pod), only=ORPHANS),
         )
 
     def requeue_all(self) -> None:
@@ -46,7 +47,7 @@ class JobController(Controller):
             # Such a Job counts and adopts no more pods; `orphans` releases those that it still has.
             self._failures.pop(key, None)
             return None
-        pods = await claim(self.context, JOB, job, _selector_of(job), POD, finalizer=FINALIZER)
+        pods = await claim(self.context, JOB, job, selector_of(job), POD, finalizer=FINALIZER)
         uid, past = self._failures.get(key, ("", None))
         try:
             todo = plan(job, pods, self.clock.now(), past if uid == uid_of(job) else None)
@@ -135,7 +136,3 @@ def expires_at_s(job: Object) -> float | None:
         if condition is not None and condition["status"] == "True":
             return parse_timestamp(condition["lastTransitionTime"]) + float(ttl_s)
     return None
-
-
-def _selector_of(job: Object) -> LabelSelector:
-    return from_label_selector(job["spec"].get("selector"))

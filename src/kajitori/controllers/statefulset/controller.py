@@ -5,14 +5,14 @@ from collections.abc import Iterable, Sequence
 from kajitori.api.errors import AlreadyExists, Conflict
 from kajitori.api.kinds.apps import CONTROLLER_REVISION, STATEFUL_SET
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of
 from kajitori.api.objects.pods import phase
-from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.history import REVISION_HASH_LABEL, History, template_of
+from kajitori.controllers.label_matches import Selectors, selector_of
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import next_available_s
 from kajitori.controllers.statefulset import identity
@@ -29,24 +29,21 @@ class StatefulSetController(Controller):
         self.claims = context.informer(PERSISTENT_VOLUME_CLAIM)
         self.history = History(context, STATEFUL_SET, REVISION_HASH_LABEL, keeps_strays=True)
         self.events = context.recorder(self.name)
+        self._selectors = Selectors(self.sets, selector_of)
 
     def sources(self) -> Iterable[Source]:
         return (
             own(STATEFUL_SET),
             owned(POD, "StatefulSet"),
             owned(CONTROLLER_REVISION, "StatefulSet"),
-            mapped(POD, lambda pod: adopters(self.sets, pod, _selector_of), only=ORPHANS),
+            mapped(POD, lambda pod: adopters(self._selectors, pod), only=ORPHANS),
             # A pod whose claim was being deleted can be created once that claim is gone.
             mapped(PERSISTENT_VOLUME_CLAIM, self._claiming, changed=lambda new, old: False),
         )
 
     def _claiming(self, claim_: Object) -> list[ObjectKey]:
-        labels = labels_of(claim_)
-        return [
-            key_of(s)
-            for s in self.sets.list(namespace_of(claim_))
-            if identity.claim_templates(s) and _selector_of(s).matches(labels)
-        ]
+        sets = map(self.sets.get, self._selectors.matching(claim_))
+        return [key_of(each) for each in sets if each and identity.claim_templates(each)]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         statefulset = self.sets.get(key)
@@ -56,7 +53,7 @@ class StatefulSetController(Controller):
         if is_deleting(statefulset):
             await self._show(statefulset, pods, now_s)
             return None
-        update, collisions = await self.history.current(statefulset, _selector_of(statefulset))
+        update, collisions = await self.history.current(statefulset, selector_of(statefulset))
         past = {name_of(r): r for r in self.history.of(statefulset)} | {name_of(update): update}
         current = (statefulset.get("status") or {}).get("currentRevision") or ""
         revisions = Revisions(current if current in past else name_of(update), name_of(update))
@@ -86,7 +83,7 @@ class StatefulSetController(Controller):
             self.context,
             STATEFUL_SET,
             statefulset,
-            _selector_of(statefulset),
+            selector_of(statefulset),
             POD,
             accepts=lambda pod: identity.ordinal_of(statefulset, pod) is not None,
         )
@@ -177,7 +174,3 @@ class StatefulSetController(Controller):
             if is_updated and name_of(pod) not in condemned:
                 message = f"Update Pod {name_of(pod)} in StatefulSet {name_of(statefulset)} successful"
                 self.events.event(statefulset, "Normal", "SuccessfulUpdate", message)
-
-
-def _selector_of(statefulset: Object) -> LabelSelector:
-    return from_label_selector(statefulset["spec"]["selector"])
