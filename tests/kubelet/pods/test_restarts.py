@@ -186,6 +186,37 @@ async def set_image(node, image):
     await node.settle()
 
 
+@pytest.mark.parametrize(
+    ("image", "start_s", "more", "stays_ready"),
+    [
+        ("init:1", 5, {}, True),
+        ("init:1", 15, {}, False),
+        ("init:1", 5, {"readinessProbe": {"exec": {"command": ["ok"]}, "periodSeconds": 1}}, False),
+        ("misspelt:1", 1, {}, False),
+    ],
+    ids=["quick", "slow", "probed", "failed"],
+)
+def test_a_pod_stays_ready_through_a_quick_image_change(image, start_s, more, stays_ready):
+    """Upstream's conformance test of a pod's life cycle reads the conditions just after it has changed the image."""
+
+    async def steps(node):
+        node.runtime.reject["pull_image"] = "not found"
+        hook = {"postStart": {"sleep": {"seconds": start_s}}}
+        await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "lifecycle": hook, **more}]))
+        await node.advance(20)
+        before = condition_of(await node.pod(), "Ready")
+        assert before["status"] == "True"
+        await set_image(node, image)
+        assert condition_is(await node.pod(), "Ready") is (image == "init:1" and not more)
+        await node.advance(20)
+        after = condition_of(await node.pod(), "Ready")
+        assert (after["lastTransitionTime"] == before["lastTransitionTime"]) is stays_ready
+        status = await node.container()
+        assert (status["ready"] and status["restartCount"] == 1) is (image == "init:1")
+
+    scenario(steps)
+
+
 def test_image_change_skips_the_crash_loop_backoff():
     async def steps(node):
         node.runtime.ends_at_once["main"] = 1

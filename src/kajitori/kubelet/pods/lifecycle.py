@@ -31,6 +31,8 @@ from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 DEAD_CONTAINERS_KEPT = 1
 """Ended containers that are kept beside the newest one, for `logs --previous`."""
+REPLACEMENT_MAX_S = 10.0
+"""How long a pod may stay ready between the end of a container and the start of the one with its new image."""
 
 
 def decide(state: PodState, now_s: float) -> Plan:
@@ -44,9 +46,23 @@ def decide(state: PodState, now_s: float) -> Plan:
         end(state, now_s, plan)
     else:
         _live(state, now_s, plan)
+        _hold_status(state, now_s, plan)
     free = [a for a in plan.actions if a.key not in state.busy]
     plan.actions = [a for a in free if _is_due(state, a, now_s, plan)]
     return plan
+
+
+def _hold_status(state: PodState, now_s: float, plan: Plan) -> None:
+    """Upstream replaces a container in one step, without a status in between, so a pod stays ready unless a probe
+    fails. A replacement that fails or takes long is reported."""
+    for name in state.replacing - state.waiting.keys():
+        container, records = container_named(state.spec, name) or {}, state.records(name)
+        is_running = records and records[0].state is ContainerState.RUNNING and not state.is_starting(name)
+        ended_s = next((at_s for at_s in map(state.ended_s, records) if at_s is not None), None)
+        if ended_s is None or is_running or container.get("readinessProbe") or now_s >= ended_s + REPLACEMENT_MAX_S:
+            continue
+        plan.holds_status = True
+        plan.wake(ended_s + REPLACEMENT_MAX_S)
 
 
 def _is_due(state: PodState, action: Action, now_s: float, plan: Plan) -> bool:
@@ -215,7 +231,8 @@ def _kill_unwanted(state: PodState, plan: Plan, now_s: float) -> None:
         wish = state.kill_requests.get(record.id)
         container = container_named(state.spec, record.name)
         if container is None or not has_changed(container, record):
-            state.replacing.discard(record.name)
+            if not state.is_starting(record.name):
+                state.replacing.discard(record.name)
         elif wish is None:
             state.replacing.add(record.name)
             wish = KillRequest("Killing", f"Container {record.name} definition changed, will be restarted")

@@ -259,7 +259,8 @@ class PodWorker:
                 self.record_event(action.type, action.reason, action.message, action.container)
             else:
                 self._act(action)
-        self._report()
+        if not plan.holds_status:
+            self._report()
         self._wake_at(plan.wake_at_s)
 
     def _wake_at(self, at_s: float | None) -> None:
