@@ -48,6 +48,8 @@ async def count_calls_beside(workloads):
         with cProfile.Profile() as profile:
             await install(cluster, "last")
             await preempt(cluster, "second")
+        budgets = (await cluster.client.list(POD_DISRUPTION_BUDGET)).items
+        assert [each["status"]["disruptionsAllowed"] for each in budgets] == [1] * (workloads + 1)
         return sum(each.callcount for each in profile.getstats())
 
 
