@@ -5,11 +5,12 @@ another thread that work and the loop take turns every few milliseconds, so that
 is one thread: several would leave the loop a smaller share each, and large documents can wait for each other.
 """
 
-import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import ContextVar
 from typing import ParamSpec, TypeVar
+
+from kajitori.kit.computation import compute
 
 LARGE_BYTES = 64 * 1024
 """Documents up to this size cost less than a tenth of a second, whatever their content; offloading costs 0.1 ms."""
@@ -62,7 +63,7 @@ class Offloader:
             self._thread = ThreadPoolExecutor(1, thread_name_prefix="large-documents")
         self.busy += 1
         try:
-            return await asyncio.get_running_loop().run_in_executor(self._thread, work)
+            return await compute(work, self._thread)
         finally:
             self.busy -= 1
 

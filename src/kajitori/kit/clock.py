@@ -9,6 +9,8 @@ from collections.abc import Awaitable, Callable
 from functools import cache
 from typing import Protocol, TypeVar
 
+from kajitori.kit.computation import running_computations
+
 T = TypeVar("T")
 
 STEP_CHECK_S = 15.0
@@ -195,6 +197,13 @@ class VirtualClock(Clock):
 
     async def settle(self) -> None:
         """Run all tasks until each of them waits. Raises NeverSettles if one never does."""
+        await self._run_ready_tasks()
+        # Otherwise a thread's result would arrive at a virtual time that depends on the machine's load.
+        while computations := running_computations():
+            await asyncio.wait(computations)
+            await self._run_ready_tasks()
+
+    async def _run_ready_tasks(self) -> None:
         loop = asyncio.get_running_loop()
         ready = getattr(loop, "_ready", None)
         if ready is None:

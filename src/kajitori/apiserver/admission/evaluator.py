@@ -23,6 +23,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.admission.evaluation_context import EvaluationContext
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.apiserver.requests.interfaces import decided as verdict_of
+from kajitori.kit.computation import compute
 
 _LEAST = 100
 """The least cost that is counted for each expression on the event loop, because there may be thousands of them."""
@@ -70,7 +71,7 @@ class Evaluator:
         self._evaluation.limit = CALL_LIMIT
         while True:
             try:
-                return await asyncio.to_thread(self._evaluation.of, expression)
+                return await compute(lambda: self._evaluation.of(expression))
             except AuthorizationPending as waiting:
                 self._responses[waiting.query] = await self._ask(waiting.query)
 

@@ -3,7 +3,6 @@
 A policy is compiled when it first matches, and again after it has changed.
 """
 
-import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -17,6 +16,7 @@ from kajitori.apiserver.admission.evaluation_context import AdmissionDependencie
 from kajitori.apiserver.admission.matching import Criteria
 from kajitori.apiserver.admission.plugin import kind_of
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
+from kajitori.kit.computation import compute
 
 T = TypeVar("T")
 
@@ -79,7 +79,7 @@ class Policy(Generic[T]):
     async def ready(self) -> T:
         """The compiled policy. A large one is compiled in another thread."""
         if self._compiled is None and len(orjson.dumps(self.spec)) > _LARGE_BYTES:
-            await asyncio.to_thread(lambda: self.compiled)
+            await compute(lambda: self.compiled)
         return self.compiled
 
 

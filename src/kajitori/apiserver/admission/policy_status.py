@@ -9,6 +9,7 @@ from kajitori.api.registry import Registry
 from kajitori.apiserver.admission.validating_policies import POLICIES
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock
+from kajitori.kit.computation import compute
 
 log = logging.getLogger(__name__)
 
@@ -52,7 +53,7 @@ class PolicyStatus:
         policy = self._objects.cached(POLICIES, name)
         if policy is None or not _is_due(policy):
             return
-        warnings = await asyncio.to_thread(expression_warnings, policy, self._registry)
+        warnings = await compute(lambda: expression_warnings(policy, self._registry))
         generation = policy["metadata"]["generation"]
         checked: Object = {
             "observedGeneration": generation,
