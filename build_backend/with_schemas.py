@@ -1,5 +1,6 @@
 """The build backend: setuptools, after the API's schemas were copied into the source tree, where git ignores them."""
 
+import shutil
 from typing import Any
 
 from setuptools import build_meta
@@ -9,6 +10,8 @@ from kajitori.upstream import schema_files
 
 
 def build_wheel(*arguments: Any, **options: Any) -> str:
+    # setuptools would also pack the files of an earlier build that have since been deleted or renamed.
+    shutil.rmtree("build/lib", ignore_errors=True)
     schema_files.write()
     return build_meta.build_wheel(*arguments, **options)
 

@@ -59,7 +59,7 @@ def test_a_repackaged_program_is_pinned_and_has_the_checksum_in_the_manual(packa
         assert pinned in manual and hashlib.file_digest(file, "sha256").hexdigest() in manual
 
 
-@pytest.mark.skipif(not shutil.which("git"), reason="needs git")
+@pytest.mark.needs("git")
 def test_each_commit_builds_a_higher_version(tmp_path):
     def git(*arguments, time_s=1_800_000_000):
         environment = {"PATH": os.environ["PATH"], "GIT_COMMITTER_DATE": f"{time_s} +0900"}
@@ -79,7 +79,11 @@ def test_each_commit_builds_a_higher_version(tmp_path):
     git("archive", "-o", "tree.zip", "HEAD")
     shutil.unpack_archive(tmp_path / "tree.zip", tmp_path / "tree")
     git("tag", "v1.2.1")
+    git("config", "log.decorate", "full")
+    git("config", "log.excludeDecoration", "refs/tags")
     versions.append(find_version(tmp_path, "1.2.1"))
     assert versions == sorted(set(versions), key=Version)
     assert (versions[0], versions[-1]) == ("1.2.0", "1.2.1")
     assert find_version(tmp_path / "tree", "1.2.0").startswith("1.2.0.post20270115080001+0.g")
+    (tmp_path / "pyproject.toml").touch()
+    assert re.fullmatch(r"1\.2\.1\.post\d+\+4\.g\w{8}\.dirty", find_version(tmp_path, "1.2.1"))

@@ -4,12 +4,12 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterator
+from importlib import metadata
 
 import click
 import pytest
 from click.shell_completion import ShellComplete
 
-from kajitori import __version__
 from kajitori.cli.help import summary
 from kajitori.cli.main import SECTIONS, build_cli
 from tests.support.command_line import kajitori
@@ -77,7 +77,7 @@ def test_a_wrong_command_points_to_the_right_one(typed: str, hint: str, capsys: 
 def test_version_names_kajitori_and_kubernetes(capsys: pytest.CaptureFixture[str]) -> None:
     assert kajitori("version", "-o", "json") == 0
     found = json.loads(capsys.readouterr().out)
-    assert (found["kajitori"], found["kubernetes"][:6]) == (__version__, "v1.36.")
+    assert (found["kajitori"], found["kubernetes"][:6]) == (metadata.version("kajitori"), "v1.36.")
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,9 @@
 """The version of Kubernetes that /version and `kubernetes_build_info` report, with that of Kajitori behind it."""
 
 import re
+import subprocess
 import sys
+from pathlib import Path
 
 from kajitori import __version__
 from kajitori.kit.exposition import Family
@@ -55,13 +57,39 @@ def version_document(version: str = "") -> dict[str, str]:
 
 
 def program_versions() -> dict[str, str]:
-    """The versions that a bug report needs."""
+    """The versions that a bug report needs. An editable installation also has `checkout`, because its code may be newer
+    than its version."""
+    checkout = _describe_checkout(Path(__file__).parents[3])
     return {
-        "kajitori": __version__,
+        "kajitori": installed_version(),
+        **({"checkout": checkout} if checkout else {}),
         "kubernetes": GIT_VERSION,
         "python": sys.version.split()[0],
         "platform": support.description(),
     }
+
+
+def installed_version() -> str:
+    """The version of the installed package, which names its commit unless it is a release."""
+    from importlib import metadata
+
+    try:
+        found = metadata.version("kajitori")
+    except metadata.PackageNotFoundError:
+        return __version__
+    is_this_code = found.partition(".post")[0] == __version__  # PYTHONPATH may lead to another release
+    return found if is_this_code else __version__
+
+
+def _describe_checkout(root: Path) -> str:
+    """The commit of a clone, with `-dirty` if it has changes. Empty without git or a clone."""
+    if not (root / ".git").exists() or not (root / "src/kajitori").is_dir():
+        return ""
+    command = ("git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*")
+    try:
+        return subprocess.run(command, cwd=root, capture_output=True, text=True, check=False).stdout.strip()
+    except OSError:
+        return ""
 
 
 def release_of(version: str) -> tuple[int, int, int, int]:
