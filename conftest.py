@@ -1,17 +1,23 @@
-"""Garbage collection settings for every test process, including those of `examples/`.
-
-With Python's defaults, the collector takes a sixth of the CPU time: it scans all collected tests again and again.
-"""
+"""Settings for every test process, including those of `examples/`."""
 
 import gc
 
-from kajitori.kit.interpreter import YOUNG_MAX
+import pytest
 
+from kajitori.kit.interpreter import YOUNG_MAX
+from tests.support.needed_programs import need_programs
+
+# With Python's defaults, the collector takes a sixth of the CPU time: it scans all collected tests again and again.
 gc.set_threshold(YOUNG_MAX)
 
 
 def pytest_collection_finish() -> None:
     gc.freeze()
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for marker in item.iter_markers("needs"):
+        need_programs(*marker.args)
 
 
 # It needs real containers; tests/e2e/test_rootless.py runs it as an ordinary user.

@@ -6,7 +6,8 @@
 NODE_PACKAGES="python3-venv containerd:containerd runc:runc containernetworking-plugins nftables:nft iptables:iptables
     iproute2:ip conntrack:conntrack procps:sysctl kmod:modprobe mmdebstrap:mmdebstrap debian-archive-keyring curl:curl
     openssl:openssl e2fsprogs:resize2fs rootlesskit:rootlesskit slirp4netns:slirp4netns uidmap:newuidmap"
-TEST_PACKAGES="etcd-server:etcd zstd:zstd"
+TEST_PACKAGES="etcd-server:etcd zstd:zstd git:git"
+SLOW_PACKAGES="make:make systemd:systemd-analyze"
 MACHINE_PACKAGES="keepalived:keepalived wireguard-go wireguard-tools:wg tcpdump:tcpdump"
 IMAGE_PACKAGES="buildah:buildah docker-registry:docker-registry"
 SANDBOX_PACKAGES="bubblewrap:bwrap"
@@ -15,6 +16,7 @@ WEB_PACKAGES="nodejs:node npm:npm"
 BROWSER_PACKAGES="chromium:chromium"
 VM_PACKAGES="python3-venv qemu-system-x86:qemu-system-x86_64 qemu-utils:qemu-img e2fsprogs:mke2fs openssh-client:ssh
     mmdebstrap:mmdebstrap debian-archive-keyring"
+BARE_PACKAGES="python3-venv git:git slirp4netns:slirp4netns mmdebstrap:mmdebstrap debian-archive-keyring"
 WINE_PACKAGES="python3-venv iproute2:ip mmdebstrap:mmdebstrap debian-archive-keyring"
 
 # Where the machine's /etc and /usr are; tests point it at a directory.

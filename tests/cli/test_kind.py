@@ -1,7 +1,6 @@
 """kind's syntax, output and exit codes, and what its commands must leave alone."""
 
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -72,7 +71,8 @@ def test_quiet_also_silences_errors(capsys: pytest.CaptureFixture[str]) -> None:
     assert capsys.readouterr() == ("", "")
 
 
-@pytest.mark.skipif(not shutil.which("make"), reason="needs make")
+@pytest.mark.slow
+@pytest.mark.needs("make")
 @pytest.mark.parametrize("rule", ["kind: $(KIND)\n$(KIND): bin\n\tfalse", "kind: bin\n\tfalse", "kind: bin"])
 def test_the_guides_make_command_skips_only_the_installation_of_kind(tmp_path: Path, rule: str) -> None:
     guide = (Path(__file__).parents[2] / "docs/guides/switching.md").read_text()

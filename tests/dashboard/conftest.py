@@ -1,13 +1,13 @@
 """One cluster, one dashboard and one browser for all tests. Tests that change objects use a namespace of their own."""
 
 import re
-import shutil
 
 import pytest
 from playwright.sync_api import expect
 
 from kajitori.testing.pool import ClusterPool
 from tests.support.dashboard import MARKUP_RULE, Api, watched
+from tests.support.needed_programs import need_programs
 from tools.harness.dashboard import SHOP, WAIT_MS, chromium, dashboard, signed_in
 
 
@@ -41,8 +41,7 @@ def viewer(cluster):
 @pytest.fixture(scope="module")
 def browser():
     """Playwright keeps an event loop running in this thread, which would make `asyncio.run` fail in other modules."""
-    if not (shutil.which("chromium") and shutil.which("npm")):
-        pytest.skip("the browser tests need chromium and npm, which `./run setup` installs as root")
+    need_programs("chromium", "npm")
     expect.set_options(timeout=WAIT_MS)
     with chromium() as browser:
         yield browser

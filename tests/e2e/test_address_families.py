@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -21,7 +20,7 @@ pytestmark = [
     pytest.mark.e2e,
     pytest.mark.machines,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-    pytest.mark.skipif(not shutil.which("nft"), reason="needs nftables"),
+    pytest.mark.needs("nft"),
 ]
 
 FAMILIES = {"10.244.0.0/16,fd00:10:244::/56": [4, 6], "fd00:10:244::/56": [6]}

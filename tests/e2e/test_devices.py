@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 from dataclasses import replace
 
 import grpc.aio
@@ -21,7 +20,7 @@ from tests.support.kubelet.device_drivers import GPU, DevicePlugin, DraDriver
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-    pytest.mark.skipif(not shutil.which("containerd"), reason="needs containerd"),
+    pytest.mark.needs("containerd"),
 ]
 REQUESTS = {
     "GetDevicePluginOptions": pb.Empty,

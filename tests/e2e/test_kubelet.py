@@ -23,7 +23,7 @@ from tools.harness.cluster import LIMIT_S
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-    pytest.mark.skipif(not shutil.which("containerd"), reason="needs containerd"),
+    pytest.mark.needs("containerd"),
 ]
 
 

@@ -1,7 +1,6 @@
 """Pods, Services and names across three machines: a1 and a2 on one link, b1 behind a router."""
 
 import os
-import shutil
 import subprocess
 from collections.abc import Callable
 
@@ -16,7 +15,7 @@ pytestmark = [
     pytest.mark.e2e,
     pytest.mark.machines,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-    pytest.mark.skipif(not shutil.which("nft"), reason="needs nftables"),
+    pytest.mark.needs("nft"),
 ]
 
 

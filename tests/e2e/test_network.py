@@ -3,7 +3,6 @@
 import asyncio
 import json
 import os
-import shutil
 import socket
 import subprocess
 import sys
@@ -39,7 +38,7 @@ CNI_BIN = Path("/usr/lib/cni")
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-    pytest.mark.skipif(not shutil.which("nft") or not CNI_BIN.is_dir(), reason="needs nftables and the CNI plugins"),
+    pytest.mark.needs("nft", str(CNI_BIN / "bridge")),
 ]
 
 

@@ -2,7 +2,6 @@
 
 import hashlib
 import os
-import shutil
 import subprocess
 import tarfile
 
@@ -17,7 +16,8 @@ from tools.compare.dockerfiles.contents import File, configuration_of, files_of
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(os.geteuid() != 0 or shutil.which("buildah") is None, reason="needs root and buildah"),
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+    pytest.mark.needs("buildah"),
 ]
 SHELL = "FROM scratch AS shell\nCOPY root /\n"
 

@@ -16,7 +16,7 @@ from kajitori.history.reading import changes
 from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.store_load import ApiProcess, Ledger, Onlooker, present, write
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
 
 
 def configmap(name: str, text: str, revision: str = "") -> dict:

@@ -1,7 +1,6 @@
 """An etcd that requires TLS and a client's certificate, and the errors without them."""
 
 import asyncio
-import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,7 +11,7 @@ from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.store_load import ApiProcess
 from tools.harness.cluster import LIMIT_S
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
 
 NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1")
 

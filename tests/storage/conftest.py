@@ -1,7 +1,6 @@
 """Every backend, behind one fixture: a test says what any store must do."""
 
 import asyncio
-import shutil
 import subprocess
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -13,6 +12,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import Storage, Unavailable
 from kajitori.storage.memory import MemoryStorage
 from kajitori.storage.sqlite import SqliteStorage
+from tests.support.needed_programs import need_programs
 from tests.support.storage.replicas import hosted
 from tools.harness.ports import free_port
 
@@ -66,8 +66,7 @@ async def connect(where: str, **options: int) -> Storage:
 
 @pytest.fixture
 def etcd(tmp_path: Path):
-    if shutil.which("etcd") is None:
-        pytest.skip("etcd is not installed")
+    need_programs("etcd")
     server = Etcd(tmp_path)
     yield server
     server.stop()

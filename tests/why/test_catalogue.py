@@ -3,7 +3,6 @@
 import asyncio
 import json
 import os
-import shutil
 
 import pytest
 
@@ -14,7 +13,7 @@ from kajitori.why.view import View
 from tests.why.catalogue import later, objects, quiet
 from tests.why.catalogue.runner import run_case, shell
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("kubectl"), reason="needs kubectl")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("kubectl")]
 QUIET = quiet.CASES if os.environ.get("KAJITORI_CATALOGUE") == "all" else quiet.CASES[::4]
 
 

@@ -20,6 +20,7 @@ from tools.suite.commands import (
     parallel_tests,
     python,
 )
+from tools.suite.declared_programs import limit_to_declared
 from tools.suite.phases import Command, Phase, Report
 
 _SERVING_TEST = "tests/e2e/test_notes.py::test_the_page_shows_a_row_and_every_replica_serves"
@@ -37,7 +38,7 @@ def run_lint(report: Report) -> None:
     ]
     if report.has_program("shellcheck", "the check of shell scripts"):
         commands.append(("shellcheck", "--external-sources", "--check-sourced", "run", ".ci/run"))
-        commands.append(("shellcheck", *Path(".github/actions").glob("*/*.sh")))
+        commands.append(("shellcheck", *Path(".github/actions").glob("*/*.sh"), "tools/bare/readme.sh"))
     if report.has_program("actionlint", "the check of the workflows"):
         commands.append(("actionlint", *Path(".github/workflows").glob("*.yml")))
     beside = [Phase("documentation site", [python("tools.site")])]
@@ -46,7 +47,8 @@ def run_lint(report: Report) -> None:
     report.run([Phase("lint", commands)], beside)
 
 
-def run_test(report: Report) -> None:
+def run_test(report: Report, packages: str) -> None:
+    """The fast tests see only the programs of these Debian packages."""
     run_lint(report)
     if report.has_failed:
         report.left_out.append("all tests, because lint has failed")
@@ -57,7 +59,10 @@ def run_test(report: Report) -> None:
     if subprocess.run(python("kajitori", "doctor", "--name=test"), capture_output=True, check=False).returncode:
         report.left_out.append("real containers, because this host cannot run them: see `kajitori doctor --name test`")
         containers = []
-    report.run([Phase("fast tests", [parallel_tests(FAST)])], containers)
+    with tempfile.TemporaryDirectory() as directory:
+        Path(directory).chmod(0o755)  # some tests act as another user
+        fast = limit_to_declared(Phase("fast tests", [parallel_tests(FAST)]), packages.split(), [BIN], Path(directory))
+        report.run([fast], containers)
     report.left_out.append("the slow tests and most end-to-end tests, which `./run slow` runs")
 
 
@@ -148,6 +153,8 @@ COMMANDS: dict[str, Callable[..., None]] = {
 
 def main(command: str, *arguments: str) -> int:
     os.environ["PATH"] += f"{os.pathsep}{BIN}"  # some tests are skipped without kubectl
+    if os.environ.get("CI") and is_root():  # only root can install the programs
+        os.environ["KAJITORI_REQUIRE_PROGRAMS"] = "1"
     report = Report()
     try:
         COMMANDS[command](report, *arguments)

@@ -1,7 +1,5 @@
 """The members of `kajitori test --etcd`."""
 
-import shutil
-
 import pytest
 
 from kajitori.api.errors import NotFound
@@ -14,7 +12,7 @@ from tests.support.programs import fake_programs
 pytestmark = pytest.mark.anyio
 
 
-@pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd")
+@pytest.mark.needs("etcd")
 async def test_a_killed_member_starts_again_with_its_data(tmp_path, monkeypatch):
     from kajitori.cluster.etcd.local_members import _SETTINGS
 

@@ -1,6 +1,5 @@
 """The systemd unit of a cluster, and what is asked of systemd."""
 
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -14,7 +13,8 @@ from kajitori.kit.errors import CommandError
 from tests.support.programs import fake_programs
 
 
-@pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="Debian's package systemd is not installed")
+@pytest.mark.slow
+@pytest.mark.needs("systemd-analyze")
 @pytest.mark.parametrize("folder", ["/var/lib/kajitori", '/srv/a "strange" $folder of 100 %'])
 def test_systemd_accepts_the_unit(tmp_path: Path, folder: str) -> None:
     unit = tmp_path / "kajitori.service"

@@ -2,7 +2,6 @@
 
 import itertools
 import json
-import shutil
 import subprocess
 import sys
 import time
@@ -17,7 +16,7 @@ from kajitori.storage.etcd_raft import document
 from tests.support.dashboard import Api
 from tools.harness.dashboard import WAIT_MS, dashboard_with_etcd
 
-needs_etcd = pytest.mark.skipif(not shutil.which("etcd") or sys.platform != "linux", reason="etcd is not installed")
+needs_etcd = pytest.mark.needs("etcd") if sys.platform == "linux" else pytest.mark.skip("needs Linux")
 
 
 def until(holds):

@@ -2,7 +2,6 @@
 
 import asyncio
 import re
-import shutil
 from contextlib import aclosing
 from pathlib import Path
 
@@ -22,7 +21,7 @@ spec: {minAvailable: 1, selector: {matchLabels: {app: web}}}}"""
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
+@pytest.mark.needs("bash")
 @pytest.mark.parametrize("script", ["lessons.sh", "tutorials.sh"])
 async def test_output_exit_codes_and_objects_are_those_of_the_real_kubectl(script):
     compared = [each async for each in differences(SCRIPTS / script)]

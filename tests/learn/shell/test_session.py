@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import shutil
 import subprocess
 import sys
 from contextlib import aclosing
@@ -46,7 +45,7 @@ def shell(**options) -> Shell:
     return Shell(None, VirtualClock(), dict(FILES), **options)
 
 
-@pytest.mark.skipif(not shutil.which("bash") or sys.platform != "linux", reason="needs bash and GNU's programs")
+@pytest.mark.skipif(sys.platform != "linux", reason="needs bash and GNU's programs")
 @pytest.mark.parametrize("text", AS_IN_BASH)
 async def test_output_and_exit_code_are_those_of_bash(text, tmp_path):
     for name, content in FILES.items():

@@ -3,7 +3,6 @@
 import asyncio
 import random
 import re
-import shutil
 import socket
 import subprocess
 from collections import Counter
@@ -148,7 +147,7 @@ async def test_a_pod_responds_with_the_environment_of_its_start():
         assert {line.split()[0] for line in (await learner.do("curl --repeat 100 web")).splitlines()} == {"old", "new"}
 
 
-@pytest.mark.skipif(not shutil.which("curl"), reason="curl is not installed")
+@pytest.mark.needs("curl")
 async def test_a_closed_port_fails_as_in_the_real_curl(learner):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))

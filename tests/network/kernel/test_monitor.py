@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import shutil
 import subprocess
 import sys
 
@@ -13,7 +12,8 @@ from kajitori.network.kernel.command import nft
 from kajitori.network.kernel.monitor import EVERY_S, INTERVAL_S, KernelChanges
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("nft"), reason="needs a network namespace")
+@pytest.mark.needs("nft")
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs a network namespace")
 def test_only_changes_by_others_are_reported() -> None:
     done = subprocess.run(["unshare", "--net", sys.executable, __file__], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr

@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import shutil
 from collections.abc import Mapping
 
 import pytest
@@ -74,7 +73,8 @@ def test_error_reason_quotes_the_offending_token() -> None:
     assert reason_of("", text) == ""
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("nft"), reason="asks the kernel")
+@pytest.mark.needs("nft")
+@pytest.mark.skipif(os.geteuid() != 0, reason="asks the kernel")
 def test_real_nft_names_the_rejected_rule() -> None:
     table = KernelTable(form_of(TableConfig(family=IPV4)), VirtualClock())
     rules = {"fine": "accept", "unknown": "meta l4proto foo accept", "lost": "goto nowhere"}

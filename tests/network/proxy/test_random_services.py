@@ -3,7 +3,6 @@
 import json
 import os
 import random
-import shutil
 import subprocess
 import sys
 from typing import Any
@@ -17,7 +16,7 @@ from kajitori.network.proxy.rules import RuleConfig, compile_ranges, compile_rul
 from kajitori.network.proxy.table import TABLE, TableConfig, skeleton
 from tests.support.network.ipv6_twins import mirrored_object
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("nft"), reason="asks the kernel")
+pytestmark = [pytest.mark.skipif(os.geteuid() != 0, reason="needs root"), pytest.mark.needs("nft")]
 
 PORTS = [8080, 80, 0, 70000, -1, None, 2147483647]
 RANGES = ["10.0.0.0/8", "10.1.0.0/16", "0.0.0.0/0", "192.0.2.1/32", " 192.0.2.0/24", "fd00::/8", "10.1.2.3/16"]

@@ -5,7 +5,6 @@ PATH has only `ip`, `nft` and the like, which enter the namespace. So nothing ca
 
 import asyncio
 import json
-import shutil
 import socket
 import subprocess
 import sys
@@ -17,6 +16,7 @@ from types import SimpleNamespace
 import pytest
 
 from kajitori.kit.clock import VirtualClock
+from tests.support.needed_programs import need_programs
 from tests.support.programs import fake_programs
 
 PROGRAMS = ("ip", "bridge", "nft", "iptables", "ip6tables")
@@ -64,8 +64,7 @@ class Namespace:
 
 @contextmanager
 def new_namespace(directory: Path):
-    if not all(shutil.which(each, path=_PATH) for each in ("unshare", *PROGRAMS)):
-        pytest.skip(f"needs {', '.join(PROGRAMS)}")
+    need_programs("unshare", *PROGRAMS, path=_PATH)
     near, far = socket.socketpair()
     script = 'mount -t tmpfs none /run && ip link set lo up && nft list tables && exec "$0" -ISc "$1"'
     command = ("unshare", "-Urnm", "sh", "-c", script, sys.executable, _HOLDER)
