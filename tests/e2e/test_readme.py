@@ -1,7 +1,6 @@
 """Types the commands of the README in their order, on one machine."""
 
 import os
-import re
 import shlex
 import subprocess
 import sys
@@ -13,21 +12,16 @@ from tests.support.cluster.leftovers import NOTHING, traces_on
 from tests.support.cluster.one_node import busybox_archive
 from tools.harness.cluster import LIMIT_S, NOTES, ROOT
 from tools.harness.machines import laboratory
+from tools.harness.readme import shell_blocks
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
 FIRST_TEST = "tests/e2e/test_images.py::test_a_saved_multi_platform_image_loads_and_is_found_by_its_digest"
 
 
-def blocks(page: str) -> list[list[str]]:
-    """The commands of each shell block, without comments."""
-    found = re.findall(r"^```sh\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
-    return [[re.sub(r"\s+#.*", "", line) for line in block.splitlines()] for block in found]
-
-
 def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path: Path) -> None:
-    trial, install, quick_start = blocks("README.md")
-    assert blocks("README.ja.md") == blocks("README.md")
+    trial, install, quick_start = shell_blocks(ROOT / "README.md")
+    assert shell_blocks(ROOT / "README.ja.md") == [trial, install, quick_start]
     # The machine has no network, so it uses this checkout and environment. `./run test` would run this test again.
     instead = {
         "git clone https://git.example.com/kajitori.git && cd kajitori": f"cd {shlex.quote(str(ROOT))}",

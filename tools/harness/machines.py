@@ -122,8 +122,7 @@ class Machine:
         remounts = "\n".join(
             f"umount {p}; mount -t {kind} {'-o ' + o if o else ''} {kind} {p}" for p, kind, o in _controllers()
         )
-        folders = {"shared": " ".join(SHARED), "own": " ".join(OWN)}
-        script = INIT.format(name=self.name, disk=self.disk, cgroups=remounts, boot_mounts=BOOT_MOUNTS, **folders)
+        script = self._init_script(remounts)
         with (self.disk / "init.log").open("ab") as log:
             outer = subprocess.Popen(
                 ("unshare", "--net", "--mount", "--uts", "--pid", "--cgroup", "--ipc", "--fork", "bash", "-c", script),
@@ -138,6 +137,11 @@ class Machine:
         self._pid_file.write_text(children.read_text().split()[0])
         eventually((self.disk / "ready").exists, f"the mounts of {self.name} ({self.disk / 'init.log'})", 20)
         self._connect()
+
+    def _init_script(self, cgroups: str) -> str:
+        """The machine's first process. `cgroups` are the commands that mount its own cgroups."""
+        folders = {"shared": " ".join(SHARED), "own": " ".join(OWN)}
+        return INIT.format(name=self.name, disk=self.disk, cgroups=cgroups, boot_mounts=BOOT_MOUNTS, **folders)
 
     def _enter_cgroups(self) -> None:
         for place, _, _ in _controllers():

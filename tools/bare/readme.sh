@@ -1,0 +1,50 @@
+# The functions with which `./run bare` types the README's commands. It runs in the home directory of a bare machine.
+# shellcheck shell=bash
+set -euo pipefail
+
+fail() { echo "FAILED: $*" >&2; exit 1; }
+as_root() { echo "$*" >/run/to-root; [ "$(cat /run/from-root)" = 0 ] || fail "as root: $*"; }
+
+# Prints a line, runs it, and keeps its output in ~/output.
+type_line() {
+    printf '\n\033[1m$ %s\033[0m\n' "$1"
+    local began=$SECONDS
+    eval "$1" > >(tee ~/output) 2>&1 </dev/null && code=0 || code=$?
+    echo "(exit code $code after $((SECONDS - began)) s)"
+    return "$code"
+}
+
+must() { type_line "$1" || fail "$1"; }
+
+# An ordinary user is given the command with which root installs the missing packages, and repeats the line afterwards.
+must_with_packages() {
+    if [ "$(id -u)" != 0 ]; then
+        type_line "$1" || true
+        advice=$(sed -n 's,.*sudo \(./run packages [a-z0-9 .+-]*\).*,\1,p' ~/output | tail -n 1)
+        [ -z "$advice" ] || as_root "cd $PWD && $advice"
+    fi
+    must "$1"
+}
+
+check_page() {
+    url=$(grep -o '^http://[^ ]*' ~/output | tail -n 1) || fail "the demo printed no URL"
+    curl -fsS --noproxy '*' "$url" | grep '<html' >/dev/null || fail "$url does not serve the page"
+    echo "$url serves the page"
+}
+
+check_dashboard() {
+    coproc kajitori dashboard
+    head -n 1 <&"${COPROC[0]}" | grep 'http://127.0.0.1:' || fail "the dashboard printed no URL"
+    kill "$COPROC_PID"
+}
+
+# Takes the source that follows `uvx --from`.
+check_commit() {
+    must "uvx --from $1 kajitori version"
+    grep "$(git rev-parse --short=8 HEAD)" ~/output >/dev/null || fail "uvx runs a build of another commit"
+}
+
+take_new_commit() {
+    git -C ~/origin -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m "Take a new commit"
+    git pull -q
+}

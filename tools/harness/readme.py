@@ -1,0 +1,13 @@
+"""The commands of the README."""
+
+import re
+from pathlib import Path
+
+URL = "https://git.example.com/kajitori.git"
+"""The README's placeholder for this repository."""
+
+
+def shell_blocks(page: Path) -> list[list[str]]:
+    """The commands of each shell block, without comments."""
+    found = re.findall(r"^```sh\n(.*?)^```", page.read_text(), re.MULTILINE | re.DOTALL)
+    return [[re.sub(r"\s+#.*", "", line) for line in block.splitlines()] for block in found]
