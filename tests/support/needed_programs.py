@@ -1,4 +1,4 @@
-"""What happens to a test whose program is missing."""
+"""Skips a test whose program is missing, or fails it in CI."""
 
 import os
 import shutil

@@ -95,7 +95,8 @@ def _copy_network_settings(machine: BareMachine) -> None:
         if Path(name).exists():
             (machine.root / name[1:]).parent.mkdir(exist_ok=True)
             shutil.copy(name, machine.root / name[1:])
-    for name in (_HOST_CAS, Path("/usr/local/share/ca-certificates/host.crt")):
-        shutil.copy(_HOST_CAS, machine.root / name.relative_to("/"))
+    # The second copy survives when a package regenerates the first.
+    for copy in (_HOST_CAS, Path("/usr/local/share/ca-certificates/host.crt")):
+        shutil.copy(_HOST_CAS, machine.root / copy.relative_to("/"))
     (machine.root / "etc/resolv.conf").write_text(f"nameserver {_SLIRP_DNS}\n")
     (machine.root / "etc/hosts").write_text(f"127.0.0.1 localhost {machine.name}\n")
