@@ -11,7 +11,9 @@ from kajitori.controllers.deployment import revisions, scaling
 from kajitori.controllers.job import policies
 from kajitori.controllers.statefulset import identity
 from kajitori.controllers.statefulset import plan as statefulsets
+from kajitori.controllers.statefulset.members import Members
 from kajitori.controllers.volumes import attach_plan, matching, protection
+from tests.support.controllers.summaries import summarize, summarize_daemons
 
 NOW_S = 1000
 
@@ -71,13 +73,10 @@ def test_a_revision_beyond_the_history_limit_is_deleted_only_if_it_is_known_to_b
 )
 def test_a_daemonset_update_stays_within_max_unavailable(unavailable, ready_for_s, deleted):
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": unavailable}}
-    found = daemonsets.plan(
-        daemonset={"spec": {"minReadySeconds": 10, "template": {"spec": {}}, "updateStrategy": strategy}},
-        nodes=[{"metadata": {"name": name}, "spec": {}} for name in "abc"],
-        pods=[make_pod("a", "new", ready_for_s), make_pod("b"), make_pod("c")],
-        digest="new",
-        now_s=NOW_S,
-    )
+    daemonset = {"spec": {"minReadySeconds": 10, "template": {"spec": {}}, "updateStrategy": strategy}}
+    nodes = [{"metadata": {"name": name}, "spec": {}} for name in "abc"]
+    pods = [make_pod("a", "new", ready_for_s), make_pod("b"), make_pod("c")]
+    found = daemonsets.plan(daemonset, summarize_daemons(daemonset, nodes, pods, "new", NOW_S), NOW_S)
     assert list_names(found.delete) == ["b", "c"][:deleted]
 
 
@@ -95,8 +94,10 @@ def test_a_statefulset_replaces_at_most_one_pod(change, deleted):
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"partition": 1}}
     statefulset = {"metadata": {"name": "web"}, "spec": {"replicas": 3, "updateStrategy": strategy}}
     pods = [make_pod("web-0"), make_pod("web-1"), make_pod("web-2", "new")]
-    found = statefulsets.plan(merge_patch(statefulset, change), pods, statefulsets.Revisions("old", "new"), NOW_S)
-    assert list_names(each.pod for each in found.actions) == deleted
+    statefulset = merge_patch(statefulset, change)
+    members = summarize(Members(statefulset), pods, NOW_S)
+    actions = statefulsets.plan(statefulset, members, statefulsets.Revisions("old", "new"))
+    assert list_names(each.pod for each in actions) == deleted
 
 
 @pytest.mark.parametrize(
@@ -128,7 +129,7 @@ def test_only_a_pod_that_is_scaled_away_owns_its_claim(owner_uid, is_condemned, 
 def test_evictions_that_a_budget_allows_among_three_ready_pods(spec, evicted_ago_s, allowed):
     evicted = {"a": timestamp(NOW_S - evicted_ago_s)}
     budget = {"metadata": {"generation": 1}, "spec": spec, "status": {"disruptedPods": evicted}}
-    pods = [make_pod(name) for name in "abc"]
+    pods = summarize(disruption.CoveredPods(), [make_pod(name) for name in "abc"])
     status, _ = disruption.status_of(budget, pods, disruption.budget_status(budget, pods, 3), NOW_S)
     assert status["disruptionsAllowed"] == allowed
     assert status["conditions"][0]["reason"] == ("SufficientPods" if allowed else "InsufficientPods")

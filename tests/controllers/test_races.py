@@ -28,6 +28,7 @@ from kajitori.controllers.statefulset.controller import StatefulSetController
 from kajitori.controllers.storage_migration import StorageVersionMigrator
 from kajitori.upstream.features import using
 from tests.support.controllers import permissions
+from tests.support.controllers.summaries import summarize
 
 LABELS = {"app": "web"}
 TEMPLATE = {"metadata": {"labels": LABELS}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
@@ -296,7 +297,8 @@ def test_endpoints_beyond_the_limit_keep_the_ready_addresses(monkeypatch, limit,
         }
         for ip, ready in (("10.0.0.1", "False"), ("10.0.0.2", "True"))
     ]
-    made = legacy.make_endpoints({"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}, pods, None)
+    service = {"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}
+    made = legacy.make_endpoints(service, summarize(legacy.Addresses(service), pods), None)
     assert made["metadata"].get("annotations") == annotations
     assert made["subsets"][0].keys() - {"ports"} == {"addresses", *["notReadyAddresses"][: limit - 1]}
 

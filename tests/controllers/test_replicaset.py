@@ -8,13 +8,14 @@ from kajitori.api.kinds.apps import REPLICA_SET
 from kajitori.api.kinds.core import EVENT, POD, REPLICATION_CONTROLLER
 from kajitori.api.times import timestamp
 from kajitori.client.events import SENT_AT_ONCE
-from kajitori.controllers.pods import deletion_order
 from kajitori.controllers.replicaset import (
+    Replicas,
     ReplicaSetController,
     ReplicationControllerController,
     plan,
     status_of,
 )
+from tests.support.controllers.summaries import summarize
 
 NOW_S = 1_800_000_000.0
 
@@ -66,25 +67,30 @@ def make_pod(name: str, **fields: Any) -> dict[str, Any]:
     ids=["unassigned", "pending", "not ready", "cheap", "young", "restarted", "new", "equal in log scale: by uid"],
 )
 def test_deletion_order(first: dict[str, Any], then: dict[str, Any]) -> None:
-    assert deletion_order([then, first], [], NOW_S) == [first, then]
+    assert plan_for(1, [then, first], application=[]).delete == [first]
+
+
+def plan_for(replicas, pods, application):
+    owner = make_set(replicas)
+    return plan(owner, summarize(Replicas(owner), pods), [summarize(Replicas(owner), application)], NOW_S)
 
 
 def test_deletion_prefers_the_node_with_more_pods_of_the_application() -> None:
     alone, together, other = make_pod("a", node="n1"), make_pod("b", node="n2"), make_pod("other", node="n2")
-    assert deletion_order([alone, together], [alone, together, other], NOW_S)[0] == together
+    assert plan_for(1, [alone, together], [alone, together, other]).delete == [together]
     other["metadata"]["deletionTimestamp"] = timestamp(NOW_S)
-    assert deletion_order([alone, together], [alone, together, other], NOW_S)[0] == alone
+    assert plan_for(1, [alone, together], [alone, together, other]).delete == [alone]
 
 
 def test_plan_creates_missing_pods_and_deletes_excess_ones() -> None:
     pods = [make_pod("a"), make_pod("b", ready=False), make_pod("c")]
-    assert plan(make_set(5), pods, pods, NOW_S).create == 2
-    assert plan(make_set(2), pods, pods, NOW_S).delete == [pods[1]]
-    assert plan(make_set(3), pods, pods, NOW_S) == plan(make_set(3), pods, [], NOW_S)
+    assert plan_for(5, pods, pods).create == 2
+    assert plan_for(2, pods, pods).delete == [pods[1]]
+    assert plan_for(3, pods, pods) == plan_for(3, pods, [])
 
 
 def test_one_round_creates_no_more_than_the_burst() -> None:
-    assert plan(make_set(2000), [], [], NOW_S).create == 500
+    assert plan_for(2000, [], []).create == 500
 
 
 def test_status_counts_ready_available_and_fully_labelled() -> None:
@@ -95,8 +101,10 @@ def test_status_counts_ready_available_and_fully_labelled() -> None:
         make_pod("a", labels={"app": "web", "tier": "front"}),
         make_pod("b", since=NOW_S - 10),
         make_pod("c", ready=False),
+        make_pod("d"),
     ]
-    assert status_of(owner, pods, None, NOW_S, terminating=1) == {
+    pods[-1]["metadata"]["deletionTimestamp"] = timestamp(NOW_S)
+    assert status_of(owner, summarize(Replicas(owner), pods, NOW_S), None, NOW_S, with_terminating=True) == {
         "replicas": 3,
         "fullyLabeledReplicas": 1,
         "readyReplicas": 2,

@@ -37,18 +37,25 @@ class Source:
 
 
 def _controller_kind(obj: Object) -> str:
+    """The kind of the object's controller; empty if it has none."""
     owner = controller_of(obj)
     return str(owner["kind"]) if owner else ""
 
 
 def has_claims(pod: Object) -> bool:
+    """Whether the pod uses a PersistentVolumeClaim, an ephemeral volume or a ResourceClaim."""
     for volume in pod["spec"].get("volumes") or ():
         if "persistentVolumeClaim" in volume or "ephemeral" in volume:
             return True
     return bool(pod["spec"].get("resourceClaims")) or "extendedResourceClaimStatus" in (pod.get("status") or ())
 
 
-ORPHANS: Trait = (_controller_kind, "")
+def controlled_by(kind: str) -> Trait:
+    """The trait of objects whose controller is of this kind."""
+    return (_controller_kind, kind)
+
+
+ORPHANS = controlled_by("")
 """Objects without a controller."""
 WITH_CLAIMS: Trait = (has_claims, True)
 """Pods with PersistentVolumeClaims, ephemeral volumes or ResourceClaims."""
@@ -66,7 +73,7 @@ def owned(resource: Resource, kind: str, changed: Callable[[Object, Object], boo
         owner = controller_of(obj)
         return (ObjectKey(namespace_of(obj), owner["name"]),) if owner and owner["kind"] == kind else ()
 
-    return Source(resource, keys, changed, (_controller_kind, kind))
+    return Source(resource, keys, changed, controlled_by(kind))
 
 
 def mapped(
@@ -137,11 +144,14 @@ class Loop(Generic[K]):
             self.queue.close()
 
     async def _work(self) -> None:
+        """Reconcile one key after another. Several workers run this at the same time."""
         while True:
+            # The queue gives this key to no other worker until it is done: two might both create the same missing pod.
             key = await self.queue.get()
             try:
                 await self.reconcile_once(key)
             finally:
+                # If the object changed meanwhile, this queues the key again.
                 self.queue.done(key)
 
     async def reconcile_once(self, key: K) -> None:
@@ -152,6 +162,7 @@ class Loop(Generic[K]):
         try:
             again_s = await self.reconcile(key)
         except (Conflict, NotFound, AlreadyExists) as error:
+            # The cache was behind the server. That is normal, and the retry sees the newer state.
             log.debug("%s %s: %s", self.name, key, error)
             self.queue.add_failed(key)
         except (StatusError, Disconnected) as error:
@@ -188,15 +199,15 @@ class Controller(Loop[ObjectKey]):
                     self.queue.add(key)
 
     def _handler(self, source: Source) -> Handler:
+        """The informer's handler that queues the keys of a changed object."""
         keys, changed, modified = source.keys, source.changed, WatchEventType.MODIFIED
 
         def handle(kind: WatchEventType, obj: Object, old: Object | None) -> None:
-            if kind is modified and old is not None:
-                if changed is None or changed(obj, old):
-                    for key in {*keys(obj), *keys(old)}:
-                        self.queue.add(key)
-                return
-            for key in keys(obj):
+            if kind is modified and old is not None and changed is not None and not changed(obj, old):
+                return  # nothing has changed that this controller reads
+            # The old version counts too: a pod whose label changes must wake the Service that it leaves. One write can
+            # even change the label and complete a deletion.
+            for key in keys(obj) if old is None else dict.fromkeys([*keys(obj), *keys(old)]):
                 if kind is WatchEventType.DELETED and key == key_of(obj):
                     self.queue.cancel_delayed(key)  # that of a CronJob may be a year away
                 self.queue.add(key)

@@ -1,7 +1,8 @@
 """Writes the status of PodDisruptionBudgets: how many pods may be evicted now. The eviction endpoint counts it down."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.apps import DEPLOYMENT, REPLICA_SET, STATEFUL_SET
@@ -20,12 +21,14 @@ from kajitori.api.meta import (
     uid_of,
 )
 from kajitori.api.objects.pods import is_ready, is_terminal
-from kajitori.api.selectors import from_label_selector, from_label_set
+from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
-from kajitori.controllers.label_matches import Selectors, selected_pods, selector_of
+from kajitori.controllers.label_matches import selector_of
 from kajitori.controllers.replicas import replicas_of, resolve
+from kajitori.controllers.summaries import SelectedPods
+from kajitori.controllers.tally import Tally
 
 # An eviction that was granted no longer counts if the pod's deletion has not begun within this time.
 EVICTION_PENDING_MAX_S = 120.0
@@ -53,13 +56,72 @@ class Budget:
     desired_healthy: int
 
 
+class Owner(NamedTuple):
+    """A pod's controller."""
+
+    api_version: str
+    kind: str
+    name: str
+    uid: str
+
+
+class _Workload(NamedTuple):
+    kind: str
+    key: ObjectKey
+
+
+class _Size(NamedTuple):
+    uid: str
+    replicas: int
+
+
+class _State(NamedTuple):
+    is_ready: bool
+    is_deleting: bool
+    owner: Owner | None
+
+
+class CoveredPods:
+    """The summary of the pods that a budget selects."""
+
+    def __init__(self) -> None:
+        self.states: Tally[str, _State] = Tally()
+
+    def put(self, pod: Object, now_s: float) -> None:
+        owner = None
+        if reference := controller_of(pod):
+            owner = Owner(reference["apiVersion"], reference["kind"], reference["name"], reference["uid"])
+        self.states.put(name_of(pod), _State(is_ready(pod), is_deleting(pod), owner))
+
+    def drop(self, name: str, now_s: float) -> None:
+        self.states.drop(name)
+
+    def is_staying(self, name: str) -> bool:
+        """Whether the pod exists, and its deletion has not begun."""
+        state = self.states.state_of(name)
+        return state is not None and not state.is_deleting
+
+    def first_of(self, owner: Owner) -> str:
+        """The name of the owner's first pod."""
+        return self.states.select(lambda state: state.owner == owner)[0]
+
+    def count_healthy(self, evicted: Iterable[str]) -> int:
+        """The number of pods that are ready, and neither being deleted nor about to be `evicted`."""
+        about_to_go = sum(_is_healthy(self.states.state_of(name)) for name in evicted)
+        return self.states.count(_is_healthy) - about_to_go
+
+
+def _is_healthy(state: _State | None) -> bool:
+    return state is not None and state.is_ready and not state.is_deleting
+
+
 def needs_scale(budget: Object) -> bool:
     """Whether the budget depends on the wanted number of pods; it does not when minAvailable is a whole number."""
     least = budget["spec"].get("minAvailable")
     return budget["spec"].get("maxUnavailable") is not None or isinstance(least, str)
 
 
-def budget_status(budget: Object, pods: Sequence[Object], scale: int) -> Budget:
+def budget_status(budget: Object, pods: CoveredPods, scale: int) -> Budget:
     """The budget's numbers. `scale` is the number of pods that their controllers want."""
     spec = budget["spec"]
     if spec.get("maxUnavailable") is not None:
@@ -67,14 +129,14 @@ def budget_status(budget: Object, pods: Sequence[Object], scale: int) -> Budget:
     least = spec.get("minAvailable", 1)
     if isinstance(least, str):
         return Budget(scale, resolve(least, scale, up=True))
-    return Budget(len(pods), int(least))
+    return Budget(len(pods.states), int(least))
 
 
-def status_of(budget: Object, pods: Sequence[Object], verdict: Budget, now_s: float) -> tuple[Object, float | None]:
+def status_of(budget: Object, pods: CoveredPods, verdict: Budget, now_s: float) -> tuple[Object, float | None]:
     """The status, and the seconds until a pending eviction expires."""
     old = budget.get("status") or {}
     pending, again_s = _pending(old.get("disruptedPods") or {}, pods, now_s)
-    healthy = sum(is_ready(p) and not is_deleting(p) and name_of(p) not in pending for p in pods)
+    healthy = pods.count_healthy(evicted=pending)
     allowed = max(0, healthy - verdict.desired_healthy) if verdict.expected > 0 else 0
     status: Object = {
         "currentHealthy": healthy,
@@ -85,8 +147,8 @@ def status_of(budget: Object, pods: Sequence[Object], verdict: Budget, now_s: fl
     }
     if pending:
         status["disruptedPods"] = pending
-    ok = ("True", "SufficientPods") if allowed else ("False", "InsufficientPods")
-    status["conditions"] = _conditions(status | {"conditions": old.get("conditions")}, *ok, "", now_s)
+    value, reason = ("True", "SufficientPods") if allowed else ("False", "InsufficientPods")
+    status["conditions"] = _conditions(status | {"conditions": old.get("conditions")}, value, reason, "", now_s)
     return status, again_s
 
 
@@ -113,12 +175,12 @@ def _conditions(status: Object, value: str, reason: str, message: str, now_s: fl
     return conditions
 
 
-def _pending(disrupted: Object, pods: Sequence[Object], now_s: float) -> tuple[Object, float | None]:
-    present = {name_of(pod) for pod in pods if not is_deleting(pod)}
+def _pending(disrupted: Object, pods: CoveredPods, now_s: float) -> tuple[Object, float | None]:
+    """The granted evictions that still count, and the seconds until the first of them expires."""
     left = {
         name: since
         for name, since in disrupted.items()
-        if name in present and parse_timestamp(since) + EVICTION_PENDING_MAX_S > now_s
+        if pods.is_staying(name) and parse_timestamp(since) + EVICTION_PENDING_MAX_S > now_s
     }
     waits = [parse_timestamp(since) + EVICTION_PENDING_MAX_S - now_s for since in left.values()]
     return left, min(waits, default=None)
@@ -131,7 +193,18 @@ class DisruptionController(Controller):
         super().__init__(context)
         self.budgets = context.informer(POD_DISRUPTION_BUDGET)
         self.pods = context.informer(POD)
-        self._selectors = Selectors(self.budgets, selector_of)
+        self._covered = SelectedPods(
+            self.budgets,
+            self.pods,
+            context.clock,
+            selector_of,
+            create=lambda _budget: CoveredPods(),
+            basis=lambda budget: budget["metadata"].get("generation"),
+        )
+        self._sizes_read: dict[ObjectKey, set[_Workload]] = {}
+        """By budget, the workloads whose sizes its last reconcile has read, or looked for."""
+        self._readers: dict[_Workload, set[ObjectKey]] = {}
+        """The same, by workload."""
         self.events = context.recorder("controllermanager")
         for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER):
             context.informer(resource)
@@ -139,7 +212,7 @@ class DisruptionController(Controller):
     def sources(self) -> Iterable[Source]:
         return (
             own(POD_DISRUPTION_BUDGET),
-            mapped(POD, self._selectors.matching, changed=_matters, only=self.budgets.beside()),
+            mapped(POD, self._covered.selecting, changed=_matters, only=self.budgets.beside()),
             *(
                 mapped(resource, self._depending_on, changed=_resized, only=self.budgets.beside())
                 for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER)
@@ -147,21 +220,30 @@ class DisruptionController(Controller):
         )
 
     def _depending_on(self, owner: Object) -> list[ObjectKey]:
-        """The budgets that count the size of this controller, because they cover one of its pods."""
-        given = owner["spec"].get("selector")
-        selector = from_label_set(given) if owner["apiVersion"] == "v1" else from_label_selector(given)
-        selected = selected_pods(self.pods, namespace_of(owner), selector)
-        pods = {frozenset(labels_of(pod).items()): pod for pod in selected}
-        budgets = (self.budgets.get(key) for pod in pods.values() for key in self._selectors.matching(pod))
-        return [key_of(budget) for budget in budgets if budget and needs_scale(budget)]
+        """The budgets that count the size of this workload."""
+        return sorted(self._readers.get(_Workload(owner["kind"], key_of(owner)), ()))
+
+    def _read_workload(self, budget: ObjectKey, resource: Resource, name: str) -> Object | None:
+        """A workload in the budget's namespace. From now on, a change of its size wakes the budget."""
+        workload = _Workload(resource.kind, ObjectKey(budget.namespace, name))
+        self._sizes_read.setdefault(budget, set()).add(workload)
+        self._readers.setdefault(workload, set()).add(budget)
+        return self.context.get(resource, workload.key)
+
+    def _forget_workloads(self, budget: ObjectKey) -> None:
+        for workload in self._sizes_read.pop(budget, ()):
+            self._readers[workload].remove(budget)
+            if not self._readers[workload]:
+                del self._readers[workload]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
+        self._forget_workloads(key)
         budget = self.budgets.get(key)
         if budget is None:
             return None
-        pods = selected_pods(self.pods, key.namespace, selector_of(budget))
+        pods = self._covered.of(budget)
         now_s = self.clock.now()
-        if not pods:
+        if not pods.states:
             self.events.event(budget, "Normal", "NoPods", "No matching pods found")
         try:
             scale = await self._scale(budget, pods) if needs_scale(budget) else 0
@@ -175,60 +257,59 @@ class DisruptionController(Controller):
         await self.writes.update_status(POD_DISRUPTION_BUDGET, budget, status)
         return again_s
 
-    def _report_undeleted(self, budget: Object, pods: Sequence[Object], pending: Object) -> None:
+    def _report_undeleted(self, budget: Object, pods: CoveredPods, pending: Object) -> None:
+        """Record an event for each pod whose eviction was granted, but has expired without a deletion."""
         lapsed = (budget.get("status") or {}).get("disruptedPods", {}).keys() - pending.keys()
-        for pod in pods:
-            if name_of(pod) in lapsed and not is_deleting(pod):
+        for name in sorted(filter(pods.is_staying, lapsed)):
+            if pod := self.pods.get(ObjectKey(namespace_of(budget), name)):
                 message = f"Pod was expected by PDB {key_of(budget)} to be deleted but it wasn't"
                 self.events.event(pod, "Warning", "NotDeleted", message)
 
-    async def _scale(self, budget: Object, pods: Sequence[Object]) -> int:
+    async def _scale(self, budget: Object, pods: CoveredPods) -> int:
         """The sum of the sizes of the pods' controllers, each counted once. Pods without a controller are left out."""
-        seen: set[str] = set()
-        wanted: dict[str, int] = {}
-        unmanaged = False
-        for pod in pods:
-            owner = controller_of(pod)
-            if owner is None:
-                unmanaged = True
-            elif owner["uid"] not in seen:
-                seen.add(owner["uid"])
-                found = await self._replicas(namespace_of(pod), owner)
-                if found is None:
-                    raise UnknownScale(f'found no controllers for pod "{name_of(pod)}"')
-                wanted[found[0]] = found[1]
-        if unmanaged:
+        owners = {state.owner for state in pods.states.states()}
+        sizes: dict[str, int] = {}
+        for owner in sorted(filter(None, owners)):
+            found = await self._size(key_of(budget), owner)
+            if found is None:
+                raise UnknownScale(f'found no controllers for pod "{pods.first_of(owner)}"')
+            sizes[found.uid] = found.replicas
+        if None in owners:
             self.events.event(budget, "Warning", "UnmanagedPods", UNMANAGED)
-        return sum(wanted.values())
+        return sum(sizes.values())
 
-    async def _replicas(self, namespace: str, owner: Object) -> tuple[str, int] | None:
-        """Uid and size of the pods' controller; None when it is gone. A Deployment replaces its ReplicaSets."""
-        builtin = BUILTIN.get((owner["apiVersion"].rpartition("/")[0], owner["kind"]))
-        if builtin is not None:
-            found = self.context.get(builtin, ObjectKey(namespace, owner["name"]))
-            if found is None or uid_of(found) != owner["uid"]:
-                return None
-            above = controller_of(found)
-            if above is not None and above["kind"] == "Deployment":
-                deployment = self.context.get(DEPLOYMENT, ObjectKey(namespace, above["name"]))
-                if deployment is not None and uid_of(deployment) == above["uid"]:
-                    return uid_of(deployment), replicas_of(deployment)
-            return uid_of(found), replicas_of(found)
-        resource = self.context.kinds.by_kind(owner["apiVersion"], owner["kind"])
+    async def _size(self, budget: ObjectKey, owner: Owner) -> _Size | None:
+        """The size of the pods' controller; None when it is gone. A Deployment replaces its ReplicaSets."""
+        builtin = BUILTIN.get((owner.api_version.rpartition("/")[0], owner.kind))
+        if builtin is None:
+            return await self._size_by_subresource(budget.namespace, owner)
+        found = self._read_workload(budget, builtin, owner.name)
+        if found is None or uid_of(found) != owner.uid:
+            return None
+        above = controller_of(found)
+        if above is not None and above["kind"] == "Deployment":
+            deployment = self._read_workload(budget, DEPLOYMENT, above["name"])
+            if deployment is not None and uid_of(deployment) == above["uid"]:
+                found = deployment
+        return _Size(uid_of(found), replicas_of(found))
+
+    async def _size_by_subresource(self, namespace: str, owner: Owner) -> _Size | None:
+        """The size of a controller of any other kind, from the server; None when it is gone."""
+        resource = self.context.kinds.by_kind(owner.api_version, owner.kind)
         if resource is None:
-            raise UnknownScale(f"no kind {owner['kind']} in {owner['apiVersion']} is served")
+            raise UnknownScale(f"no kind {owner.kind} in {owner.api_version} is served")
         try:
-            scale = await self.client.get(resource, owner["name"], namespace, subresource="scale")
+            scale = await self.client.get(resource, owner.name, namespace, subresource="scale")
         except NotFound as error:
-            if error.details and error.details.get("name") == owner["name"]:
+            if error.details and error.details.get("name") == owner.name:
                 return None
             raise UnknownScale(f"{resource.qualified_name} does not implement the scale subresource") from error
-        if uid_of(scale) != owner["uid"]:
-            return None
-        return owner["uid"], int(scale["spec"].get("replicas") or 0)
+        return _Size(owner.uid, int(scale["spec"].get("replicas") or 0)) if uid_of(scale) == owner.uid else None
 
 
 def _matters(new: Object, old: Object) -> bool:
+    """Whether a change of a pod can change a budget. It must cover all that `CoveredPods` reads."""
+
     def facts(pod: Object) -> tuple[object, ...]:
         return labels_of(pod), is_ready(pod), is_deleting(pod), is_terminal(pod), controller_of(pod)
 

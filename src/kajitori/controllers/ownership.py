@@ -17,7 +17,6 @@ from kajitori.api.meta import (
 )
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector
-from kajitori.client.informer import Informer
 from kajitori.controllers.context import BY_CONTROLLER, Context, orphans_of
 from kajitori.controllers.label_matches import Selectors
 
@@ -34,6 +33,7 @@ class Claim:
 
 
 def plan_claim(owner: Object, belongs: Test, candidates: Iterable[Object]) -> Claim:
+    """Sort the candidates into those to keep, adopt and release. An owner that is being deleted changes nothing."""
     claim = Claim([], [], [])
     owner_uid, leaving = uid_of(owner), is_deleting(owner)
     for obj in candidates:
@@ -57,43 +57,53 @@ async def claim(
     selector: LabelSelector,
     resource: Resource,
     *,
-    accepts: Test = lambda _: True,
     among: Test = lambda _: True,
-    finalizer: str = "",
 ) -> list[Object]:
     """The objects of `resource` that `owner` controls, after it has adopted and released some.
 
-    An object belongs to the owner when the selector matches and the owner `accepts` it. Objects that are not `among`
-    those in question are left alone. Adopted objects get the `finalizer`; released ones lose it.
+    An object belongs to the owner when the selector matches. Objects that are not `among` those in question are left
+    alone. The informer needs the index by controller.
     """
     informer = context.informer(resource)
-    found = plan_claim(
-        owner, lambda obj: selector.matches(labels_of(obj)) and accepts(obj), filter(among, candidates(informer, owner))
+    controlled = informer.by_index(BY_CONTROLLER, uid_of(owner))
+    orphans = informer.by_index(BY_CONTROLLER, orphans_of(namespace_of(owner)))
+    candidates = filter(among, [*controlled, *orphans])
+    return await claim_among(
+        context, owner_resource, owner, lambda obj: selector.matches(labels_of(obj)), resource, candidates
     )
+
+
+async def claim_among(
+    context: Context,
+    owner_resource: Resource,
+    owner: Object,
+    belongs: Test,
+    resource: Resource,
+    candidates: Iterable[Object],
+    *,
+    finalizer: str = "",
+) -> list[Object]:
+    """The `candidates` that `owner` controls, after it has adopted and released some.
+
+    Adopted objects get the `finalizer`; released ones lose it.
+    """
+    found = plan_claim(owner, belongs, candidates)
     for stray in found.release:
-        owners = [o for o in _owners(stray) if o["uid"] != uid_of(owner)]
-        await _set_owners(context, resource, stray, owners, [f for f in _finalizers(stray) if f != finalizer])
+        finalizers = [each for each in _finalizers(stray) if each != finalizer]
+        await _set_owners(context, resource, stray, _other_owners(stray, owner), finalizers)
     if not found.adopt:
         return found.owned
-    await _insist_on_life(context, owner_resource, owner)
+    await _check_not_deleted(context, owner_resource, owner)
     adopted = []
     for orphan in found.adopt:
         finalizers = _finalizers(orphan)
         if finalizer and finalizer not in finalizers:
             finalizers.append(finalizer)
-        owners = [*(o for o in _owners(orphan) if o["uid"] != uid_of(owner)), owner_reference(owner)]
+        owners = [*_other_owners(orphan, owner), owner_reference(owner)]
         result = await _set_owners(context, resource, orphan, owners, finalizers)
         if result is not None:
             adopted.append(result)
     return [*found.owned, *adopted]
-
-
-def candidates(informer: Informer, owner: Object) -> list[Object]:
-    """The objects that the owner controls, and its namespace's objects without a controller; needs that index."""
-    return [
-        *informer.by_index(BY_CONTROLLER, uid_of(owner)),
-        *informer.by_index(BY_CONTROLLER, orphans_of(namespace_of(owner))),
-    ]
 
 
 def adopters(owners: Selectors, obj: Object) -> list[ObjectKey]:
@@ -101,8 +111,8 @@ def adopters(owners: Selectors, obj: Object) -> list[ObjectKey]:
     return [] if controller_of(obj) else owners.matching(obj)
 
 
-def _owners(obj: Object) -> list[Object]:
-    return list(obj["metadata"].get("ownerReferences") or ())
+def _other_owners(obj: Object, owner: Object) -> list[Object]:
+    return [each for each in obj["metadata"].get("ownerReferences") or () if each["uid"] != uid_of(owner)]
 
 
 def _finalizers(obj: Object) -> list[str]:
@@ -112,7 +122,10 @@ def _finalizers(obj: Object) -> list[str]:
 async def _set_owners(
     context: Context, resource: Resource, obj: Object, owners: list[Object], finalizers: list[str]
 ) -> Object | None:
-    """The changed object; None when it is gone. The resourceVersion makes this a compare-and-swap."""
+    """Write an object's owners and finalizers. Returns the changed object; None when it is gone.
+
+    The resourceVersion makes this a compare-and-swap, so that two owners cannot both adopt the object.
+    """
     meta = obj["metadata"]
     changes: Object = {
         "uid": meta["uid"],
@@ -127,9 +140,9 @@ async def _set_owners(
         return None
 
 
-async def _insist_on_life(context: Context, resource: Resource, owner: Object) -> None:
-    """Ask the server, not the cache, whether the owner lives: one that is being deleted must neither adopt objects,
-    which would be deleted with it, nor replace those that were just released.
+async def _check_not_deleted(context: Context, resource: Resource, owner: Object) -> None:
+    """Raise Conflict if the server, which may know more than the cache, is deleting the owner. Such an owner must
+    neither adopt objects, which would be deleted with it, nor replace those that were just released.
     """
     key = key_of(owner)
     newest = await context.client.get(resource, key.name, key.namespace or None)

@@ -1,13 +1,16 @@
 """Functions that pod controllers share: create a pod from a template, determine when it is available, order
 deletions."""
 
+import heapq
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from functools import cache
+from typing import NamedTuple
 
 import orjson
 
 from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference, uid_of
-from kajitori.api.objects.pods import is_active, is_ready, is_sidecar, node_name, phase
+from kajitori.api.objects.pods import is_ready, is_sidecar, node_name, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import ANNOTATION_DELETION_COST
 
@@ -39,82 +42,107 @@ def pod_from_template(template: Object, owner: Object, *, name: str = "") -> Obj
     }
 
 
+def min_ready_s_of(owner: Object) -> int:
+    """The seconds for which the owner's pods must be ready before they count as available."""
+    return int(owner["spec"].get("minReadySeconds") or 0)
+
+
 def available_in_s(pod: Object, min_ready_s: int, now_s: float) -> float | None:
     """Seconds until a pod has been ready for `min_ready_s`: 0 if it is available, None if it is not ready."""
     if not is_ready(pod):
         return None
     if not min_ready_s:
         return 0.0
-    since = (condition_of(pod, "Ready") or {}).get("lastTransitionTime")
-    if not since:
-        return None
-    return max(0.0, parse_timestamp(since) + min_ready_s - now_s)
+    since_s = _ready_since_s(pod)
+    return None if since_s is None else max(0.0, since_s + min_ready_s - now_s)
 
 
 def is_available(pod: Object, min_ready_s: int, now_s: float) -> bool:
+    """Whether the pod has been ready for `min_ready_s`."""
     return available_in_s(pod, min_ready_s, now_s) == 0.0
 
 
-def next_available_s(pods: Iterable[Object], min_ready_s: int, now_s: float) -> float | None:
-    """Seconds until the next of these ready pods becomes available; None when there is nothing to wait for."""
-    if not min_ready_s:
-        return None
-    waits = (available_in_s(pod, min_ready_s, now_s) for pod in pods)
-    return min((wait for wait in waits if wait), default=None)
+class Standing(NamedTuple):
+    """The facts that decide how soon a pod is deleted in a scale-down."""
+
+    stage: tuple[bool, int, bool, int]
+    """Whether the pod has a node, its phase, whether it is ready, and its deletion cost."""
+    node: str
+    ready_since_s: float | None
+    restarts: tuple[int, int]
+    created_s: float | None
+    uid: str
+    name: str
 
 
-def deletion_order(pods: Iterable[Object], neighbours: Iterable[Object], now_s: float) -> list[Object]:
-    """Sort pods so that those to delete first come first.
+def standing_of(pod: Object) -> Standing:
+    """Read from a pod what `first_to_delete` compares."""
+    created = pod["metadata"].get("creationTimestamp")
+    return Standing(
+        stage=(bool(node_name(pod)), _PHASE_RANK.get(phase(pod), 0), is_ready(pod), deletion_cost(pod)),
+        node=node_name(pod),
+        ready_since_s=_ready_since_s(pod),
+        restarts=_fewer_restarts(pod),
+        created_s=parse_timestamp(created) if created else None,
+        uid=uid_of(pod),
+        name=name_of(pod),
+    )
+
+
+def first_to_delete(pods: Collection[Standing], crowd: Mapping[str, int], count: int, now_s: float) -> list[str]:
+    """The names of the `count` pods that a scale-down deletes. `crowd` counts the application's pods by node.
 
     Unassigned before assigned, Pending before Running, not ready before ready, low deletion cost before high, crowded
-    nodes first (`neighbours` are the pods of the same application), then the most recently ready, the most restarted
-    and the newest. Ages within the same power of two count as equal (KEP-2185), so that a scale-down does not always
-    hit the same failure domain.
+    nodes first, then the most recently ready, the most restarted and the newest. Ages within the same power of two
+    count as equal (KEP-2185), so that a scale-down does not always hit the same failure domain.
     """
-    crowd: dict[str, int] = {}
-    for pod in neighbours:
-        if is_active(pod):
-            crowd[node_name(pod)] = crowd.get(node_name(pod), 0) + 1
-    return sorted(pods, key=lambda pod: _deletion_rank(pod, crowd, now_s))
 
+    @cache
+    def age(since_s: float | None) -> int:
+        return _log_age(since_s, now_s)
 
-def _deletion_rank(pod: Object, crowd: Mapping[str, int], now_s: float) -> tuple[object, ...]:
-    ready = is_ready(pod)
-    ready_since = (condition_of(pod, "Ready") or {}).get("lastTransitionTime") if ready else None
-    return (
-        bool(node_name(pod)),
-        _PHASE_RANK.get(phase(pod), 0),
-        ready,
-        deletion_cost(pod),
-        -crowd.get(node_name(pod), 0),
-        _log_age(ready_since, now_s) if ready_since else 0,
-        _fewer_restarts(pod),
-        _log_age(pod["metadata"].get("creationTimestamp"), now_s),
-        uid_of(pod),
-    )
+    ranks = [
+        (
+            pod.stage,
+            -crowd.get(pod.node, 0),
+            age(pod.ready_since_s),
+            pod.restarts,
+            age(pod.created_s),
+            pod.uid,
+            pod.name,
+        )
+        for pod in pods
+    ]
+    return [name for *_, name in heapq.nsmallest(count, ranks)]
 
 
 def by_progress(pods: Iterable[Object]) -> list[Object]:
     """Sort pods by progress, the least first: by stage, then the latest to be ready, the most restarted and the newest.
-    Unlike `deletion_order`, this does not look at the application's other pods.
+    Unlike `first_to_delete`, this does not look at the application's other pods.
     """
     return sorted(pods, key=_progress)
 
 
 def _progress(pod: Object) -> tuple[object, ...]:
-    ready = is_ready(pod)
-    ready_since = (condition_of(pod, "Ready") or {}).get("lastTransitionTime") if ready else None
+    ready_since_s = _ready_since_s(pod)
     return (
         bool(node_name(pod)),
         _PHASE_RANK.get(phase(pod), 0),
-        ready,
-        -parse_timestamp(ready_since) if ready_since else -math.inf,
+        is_ready(pod),
+        -math.inf if ready_since_s is None else -ready_since_s,
         _fewer_restarts(pod),
         -parse_timestamp(pod["metadata"]["creationTimestamp"]),
     )
 
 
+def _ready_since_s(pod: Object) -> float | None:
+    """When the pod became ready; None if it is not ready, or does not say since when."""
+    since = (condition_of(pod, "Ready") or {}).get("lastTransitionTime")
+    return parse_timestamp(since) if since and is_ready(pod) else None
+
+
 def deletion_cost(pod: Object) -> int:
+    """The cost that the pod's annotation gives its deletion; 0 without a valid one."""
     text = annotations_of(pod).get(ANNOTATION_DELETION_COST, "0")
     try:
         return int(text)
@@ -122,11 +150,11 @@ def deletion_cost(pod: Object) -> int:
         return 0
 
 
-def _log_age(since: str | None, now_s: float) -> int:
+def _log_age(since_s: float | None, now_s: float) -> int:
     """The binary logarithm of the age in nanoseconds; -1 for an unknown age, which counts as the youngest."""
-    if not since:
+    if since_s is None:
         return -1
-    age_ns = (now_s - parse_timestamp(since)) * 1e9
+    age_ns = (now_s - since_s) * 1e9
     return int(math.log2(age_ns)) if age_ns >= 1 else -1
 
 

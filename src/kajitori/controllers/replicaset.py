@@ -1,33 +1,33 @@
 """ReplicaSet and ReplicationController: keep exactly the wanted number of pods."""
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from kajitori.api.kinds.apps import REPLICA_SET
 from kajitori.api.kinds.core import POD, REPLICATION_CONTROLLER
-from kajitori.api.meta import (
-    Object,
-    ObjectKey,
-    controller_of,
-    is_deleting,
-    key_of,
-    labels_of,
-    name_of,
-    uid_of,
-)
-from kajitori.api.objects.pods import is_active, is_ready, is_terminal
+from kajitori.api.meta import Object, ObjectKey, condition_of, controller_of, is_deleting, key_of, labels_of, name_of
+from kajitori.api.objects.pods import is_active, is_ready, is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_set
 from kajitori.api.times import timestamp
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import BY_CONTROLLER, Context
-from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
-from kajitori.controllers.label_matches import Selectors, label_set_of, selector_of
-from kajitori.controllers.ownership import adopters, claim
-from kajitori.controllers.pods import deletion_order, is_available, next_available_s, pod_from_template
+from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, own, owned
+from kajitori.controllers.label_matches import label_set_of, selector_of
+from kajitori.controllers.owned_pods import OwnedPods
+from kajitori.controllers.pods import (
+    Standing,
+    first_to_delete,
+    is_available,
+    min_ready_s_of,
+    pod_from_template,
+    standing_of,
+)
 from kajitori.controllers.replicas import replicas_of
 from kajitori.controllers.status_pacing import StatusPacing
+from kajitori.controllers.tally import Tally
 from kajitori.controllers.writes import revision_of
 from kajitori.upstream.features import enabled
 
@@ -49,44 +49,95 @@ class _Failure:
     error: Exception
 
 
-def plan(owner: Object, pods: list[Object], neighbours: Iterable[Object], now_s: float) -> Plan:
-    """`pods` are the owner's active pods; `neighbours` are those of the same application, for ranking deletions."""
-    surplus = len(pods) - replicas_of(owner)
+class _State(NamedTuple):
+    """The counts of the status that include a pod."""
+
+    is_labeled: bool = False
+    is_ready: bool = False
+    is_available: bool = False
+    is_terminating: bool = False
+
+
+class Replicas:
+    """The summary of a ReplicaSet's pods."""
+
+    __slots__ = ("_min_ready_s", "_standings", "_template_labels", "active", "states")
+
+    def __init__(self, owner: Object) -> None:
+        self._template_labels = from_label_set(_template_labels(owner))
+        self._min_ready_s = min_ready_s_of(owner)
+        self.active: dict[str, Object] = {}
+        """The pods that count as replicas, by name."""
+        self.states: Tally[str, _State] = Tally()
+        self._standings: dict[str, Standing] = {}
+        """Filled only by a scale-down, which most sets never have."""
+
+    def put(self, pod: Object, now_s: float) -> None:
+        name = name_of(pod)
+        self.drop(name, now_s)
+        if is_active(pod):
+            self.active[name] = pod
+            is_labeled = self._template_labels.matches(labels_of(pod))
+            self.states.put(name, _State(is_labeled, is_ready(pod), is_available(pod, self._min_ready_s, now_s)))
+        elif not is_terminal(pod):
+            self.states.put(name, _State(is_terminating=True))
+
+    def drop(self, name: str, now_s: float) -> None:
+        self.active.pop(name, None)
+        self.states.drop(name)
+        self._standings.pop(name, None)
+
+    def standings(self) -> list[Standing]:
+        """The standing of each active pod."""
+        for name in self.active.keys() - self._standings.keys():
+            self._standings[name] = standing_of(self.active[name])
+        return list(self._standings.values())
+
+
+def _template_labels(owner: Object) -> dict[str, str] | None:
+    labels: dict[str, str] | None = (owner["spec"]["template"].get("metadata") or {}).get("labels")
+    return labels
+
+
+def plan(owner: Object, pods: Replicas, application: Iterable[Replicas], now_s: float) -> Plan:
+    """The pods to create or delete. `application` has the pods of all related sets, for ranking deletions."""
+    surplus = len(pods.active) - replicas_of(owner)
     if surplus <= 0:
-        return Plan(min(-surplus, WRITES_PER_ROUND_MAX), [])
-    return Plan(0, deletion_order(pods, neighbours, now_s)[: min(surplus, WRITES_PER_ROUND_MAX)])
+        return Plan(create=min(-surplus, WRITES_PER_ROUND_MAX), delete=[])
+    crowd: Counter[str] = Counter()
+    for each in application:
+        crowd.update(map(node_name, each.active.values()))
+    names = first_to_delete(pods.standings(), crowd, min(surplus, WRITES_PER_ROUND_MAX), now_s)
+    return Plan(create=0, delete=[pods.active[name] for name in names])
 
 
-def status_of(
-    owner: Object, pods: list[Object], failure: Object | None, now_s: float, *, terminating: int | None
-) -> Object:
-    """The status for these active `pods`; `failure` has the reason and message of rejected writes."""
-    template_labels = from_label_set((owner["spec"]["template"].get("metadata") or {}).get("labels"))
-    min_ready_s = owner["spec"].get("minReadySeconds") or 0
-    old = owner.get("status") or {}
-    ready = [pod for pod in pods if is_ready(pod)]
-    status: Object = {
-        "replicas": len(pods),
-        "fullyLabeledReplicas": sum(template_labels.matches(labels_of(pod)) for pod in pods),
-        "readyReplicas": len(ready),
-        "availableReplicas": sum(is_available(pod, min_ready_s, now_s) for pod in ready) if min_ready_s else len(ready),
+def status_of(owner: Object, pods: Replicas, failure: Object | None, now_s: float, *, with_terminating: bool) -> Object:
+    """The status for these pods; `failure` has the reason and message of rejected writes."""
+    counts = {
+        "fullyLabeledReplicas": pods.states.count(lambda pod: pod.is_labeled),
+        "readyReplicas": pods.states.count(lambda pod: pod.is_ready),
+        "availableReplicas": pods.states.count(lambda pod: pod.is_available),
     }
-    if terminating is not None and enabled("DeploymentReplicaSetTerminatingReplicas"):
-        status["terminatingReplicas"] = terminating
-    status = {key: count for key, count in status.items() if count or key in ("replicas", "terminatingReplicas")}
+    # The server omits these when they are 0, so that a status with them would always look changed.
+    status: Object = {"replicas": len(pods.active)} | {field: count for field, count in counts.items() if count}
+    if with_terminating and enabled("DeploymentReplicaSetTerminatingReplicas"):
+        status["terminatingReplicas"] = pods.states.count(lambda pod: pod.is_terminating)
     status["observedGeneration"] = owner["metadata"].get("generation", 0)
-    conditions = [c for c in old.get("conditions") or () if c["type"] != "ReplicaFailure"]
-    if failure is not None:
-        present = next((c for c in old.get("conditions") or () if c["type"] == "ReplicaFailure"), None)
-        same = present is not None and present.get("reason") == failure["reason"]
-        conditions.append(
-            present
-            if same and present is not None
-            else {"type": "ReplicaFailure", "status": "True", "lastTransitionTime": timestamp(now_s), **failure}
-        )
-    if conditions:
+    if conditions := _conditions(owner, failure, now_s):
         status["conditions"] = conditions
     return status
+
+
+def _conditions(owner: Object, failure: Object | None, now_s: float) -> list[Object]:
+    """The owner's conditions, with `ReplicaFailure` only if there is a failure."""
+    others = [each for each in (owner.get("status") or {}).get("conditions") or () if each["type"] != "ReplicaFailure"]
+    if failure is None:
+        return others
+    present = condition_of(owner, "ReplicaFailure")
+    if present is not None and present.get("reason") == failure["reason"]:
+        # Each message names another pod. Writing it would wake this controller, and so defeat its backoff.
+        return [*others, present]
+    return [*others, {"type": "ReplicaFailure", "status": "True", "lastTransitionTime": timestamp(now_s), **failure}]
 
 
 class ReplicaSetController(Controller):
@@ -100,16 +151,15 @@ class ReplicaSetController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.owners = context.index_by_controller(self.resource)
-        self.pods = context.index_by_controller(POD)
+        self.pods = OwnedPods(context, self.resource, Replicas, _template_labels, selector_of=self.selector_of)
         self.events = context.recorder(self.name)
-        self._selectors = Selectors(self.owners, self.selector_of)
         self._pacing = StatusPacing(self.queue.add_after)
 
     def sources(self) -> Iterable[Source]:
         return (
             own(self.resource),
             owned(POD, self.resource.kind, self._pacing.cannot_wait),
-            mapped(POD, lambda pod: adopters(self._selectors, pod), only=ORPHANS),
+            self.pods.orphans(),
         )
 
     async def reconcile(self, key: ObjectKey) -> float | None:
@@ -122,10 +172,10 @@ class ReplicaSetController(Controller):
 
     async def _sync_replica_set(self, owner: Object) -> float | None:
         """Count the pods, create or delete the difference, and report. Returns the seconds until the next check."""
-        pods = await claim(self.context, self.resource, owner, self.selector_of(owner), POD, among=is_active)
+        pods = await self.pods.claim(owner, among=is_active)
         failure = None
         if not is_deleting(owner):
-            difference = plan(owner, pods, self._neighbours(owner, pods), self.clock.now())
+            difference = plan(owner, pods, self._application(owner), self.clock.now())
             failure = await self._manage_replicas(owner, difference)
         available_in_s = await self._update_status(owner, failure)
         if failure is not None:
@@ -133,61 +183,66 @@ class ReplicaSetController(Controller):
         return available_in_s
 
     async def _update_status(self, owner: Object, failure: _Failure | None) -> float | None:
-        """Returns the seconds until the next pod has been ready for `minReadySeconds`."""
-        # Writes wait for the cache, so that it now shows the result of this round.
-        pods = self.pods.by_index(BY_CONTROLLER, uid_of(owner))
-        active = [pod for pod in pods if is_active(pod)]
-        now_s = self.clock.now()
-        terminating = (
-            sum(is_deleting(pod) and not is_terminal(pod) for pod in pods) if self.counts_terminating else None
-        )
-        condition = None if failure is None else {"reason": failure.reason, "message": str(failure.error)}
-        status = status_of(owner, active, condition, now_s, terminating=terminating)
+        """Write the status. Returns the seconds until the next pod has been ready for `minReadySeconds`."""
         key = key_of(owner)
-        self._pacing.expect(key, unready=len(active) - status.get("readyReplicas", 0))
+        # Writes wait for the cache, so that it now shows the result of this round.
+        pods = self.pods.of(owner)
+        available_in_s = self.pods.next_available_s(key)
+        condition = None if failure is None else {"reason": failure.reason, "message": str(failure.error)}
+        status = status_of(owner, pods, condition, self.clock.now(), with_terminating=self.counts_terminating)
+        self._pacing.expect(key, unready=status["replicas"] - status.get("readyReplicas", 0))
         began_s = self.clock.monotonic()
-        if await self.writes.update_status(self.resource, owner, status) is not owner:
+        updated = await self.writes.update_status(self.resource, owner, status)
+        if updated is not owner:
             self._pacing.observe_write(key, self.clock.monotonic() - began_s)
-        return next_available_s(active, owner["spec"].get("minReadySeconds") or 0, now_s)
+        return available_in_s
 
-    def _neighbours(self, owner: Object, active: list[Object]) -> Iterable[Object]:
-        """The pods of all sets with the same controller, such as those of a Deployment's other revisions."""
+    def _application(self, owner: Object) -> Iterator[Replicas]:
+        """The pods of all sets with the owner's controller, such as those of a Deployment's other revisions."""
         deployment = controller_of(owner)
-        if deployment is None:
-            return active
-        return (
-            pod
-            for sibling in self.owners.by_index(BY_CONTROLLER, deployment["uid"])
-            for pod in self.pods.by_index(BY_CONTROLLER, uid_of(sibling))
-        )
+        for each in [owner] if deployment is None else self.owners.by_index(BY_CONTROLLER, deployment["uid"]):
+            yield self.pods.of(each)
 
     async def _manage_replicas(self, owner: Object, todo: Plan) -> _Failure | None:
+        """Create or delete the planned pods. Returns the first failure."""
         if todo.create:
-            wanted = pod_from_template(owner["spec"]["template"], owner)
-            created: list[Object] = []
-            _, error = await in_growing_batches(
-                todo.create, lambda _: self._create(owner, wanted, created), CREATED_AT_ONCE
-            )
-            await self.writes.see(POD, created)
-            reason = "FailedCreate"
-        else:
-            error = None
-            for first in range(0, len(todo.delete), DELETED_AT_ONCE):
-                pods = todo.delete[first : first + DELETED_AT_ONCE]
-                failed = await all_at_once([self._delete(owner, pod) for pod in pods])
-                error = error or failed
-            reason = "FailedDelete"
-        return None if error is None else _Failure(reason, error)
+            error = await self._create_pods(owner, todo.create)
+            return None if error is None else _Failure("FailedCreate", error)
+        error = await self._delete_pods(owner, todo.delete)
+        return None if error is None else _Failure("FailedDelete", error)
 
-    async def _create(self, owner: Object, wanted: Object, created: list[Object]) -> None:
+    async def _create_pods(self, owner: Object, count: int) -> Exception | None:
+        wanted = pod_from_template(owner["spec"]["template"], owner)
+        newest: Object | None = None  # only one is kept: hundreds of whole pods would lengthen garbage collections
+
+        async def create(_number: int) -> None:
+            nonlocal newest
+            pod = await self._create(owner, wanted)
+            if newest is None or revision_of(pod) > revision_of(newest):
+                newest = pod
+
+        _, error = await in_growing_batches(count, create, CREATED_AT_ONCE)
+        if newest is not None:
+            # Until the cache has the new pods, the next round would create them again.
+            await self.writes.see(POD, [newest])
+        return error
+
+    async def _delete_pods(self, owner: Object, pods: list[Object]) -> Exception | None:
+        first_error = None
+        for start in range(0, len(pods), DELETED_AT_ONCE):
+            error = await all_at_once([self._delete(owner, pod) for pod in pods[start : start + DELETED_AT_ONCE]])
+            first_error = first_error or error
+        return first_error
+
+    async def _create(self, owner: Object, wanted: Object) -> Object:
         try:
             pod = await self.writes.create_unseen(POD, wanted)
         except Exception as error:
             if not is_namespace_terminating(error):
                 self.events.event(owner, "Warning", "FailedCreate", f"Error creating: {error}")
             raise
-        created[:] = [max([*created, pod], key=revision_of)]  # whole pods would lengthen garbage collections
         self.events.event(owner, "Normal", "SuccessfulCreate", f"Created pod: {name_of(pod)}")
+        return pod
 
     async def _delete(self, owner: Object, pod: Object) -> None:
         try:

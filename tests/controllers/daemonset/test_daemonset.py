@@ -8,6 +8,7 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.controllers.daemonset.controller import DaemonSetController
 from kajitori.controllers.daemonset.placement import fit, make_pod, node_of
 from kajitori.controllers.daemonset.plan import plan, status_of
+from tests.support.controllers.summaries import summarize_daemons
 
 
 def make_set(**spec: Any) -> dict[str, Any]:
@@ -73,8 +74,12 @@ def test_a_pod_is_tied_to_its_node_by_name() -> None:
 NODES = [make_node(f"n{i}") for i in range(3)]
 
 
+def plan_for(daemonset, nodes, pods, resting=()):
+    return plan(daemonset, summarize_daemons(daemonset, nodes, pods, "new"), 0.0, resting)
+
+
 def decide(daemonset: dict[str, Any], *pods: dict[str, Any]) -> tuple[list[str], list[str]]:
-    todo = plan(daemonset, NODES, pods, "new", 0.0)
+    todo = plan_for(daemonset, NODES, pods)
     return todo.create, [p["metadata"]["name"] for p in todo.delete]
 
 
@@ -89,7 +94,7 @@ def test_an_ended_pod_is_deleted_before_it_is_replaced() -> None:
 
 def test_deletions_beyond_the_burst_limit_wait_for_the_next_sync() -> None:
     nodes = [make_node(f"n{i}") for i in range(300)]
-    todo = plan(make_set(), nodes, [pod(f"p{i}", f"n{i}", phase="Failed") for i in range(300)], "new", 0.0)
+    todo = plan_for(make_set(), nodes, [pod(f"p{i}", f"n{i}", phase="Failed") for i in range(300)])
     assert len(todo.delete) == 250 and todo.ended == todo.delete
 
 
@@ -132,25 +137,25 @@ def test_surge_deletes_an_unready_old_pod() -> None:
 
 def test_update_removes_pods_from_ineligible_nodes() -> None:
     nodes = [make_node("n0", ("dedicated", "NoSchedule")), make_node("n1")]
-    todo = plan(make_set(), nodes, [pod("a", "n0", "old"), pod("b", "n1")], "new", 0.0)
+    todo = plan_for(make_set(), nodes, [pod("a", "n0", "old"), pod("b", "n1")])
     assert ([p["metadata"]["name"] for p in todo.delete], todo.create) == (["a"], [])
     # With a surge, the old pod goes on serving until enough others do.
     old = [pod("a", "n0", "old"), pod("b", "n1", ready=False)]
-    assert plan(SURGING, nodes, old, "new", 0.0).delete == []
-    assert plan(SURGING, nodes, [old[0], pod("b", "n1")], "new", 0.0).delete == [old[0]]
+    assert plan_for(SURGING, nodes, old).delete == []
+    assert plan_for(SURGING, nodes, [old[0], pod("b", "n1")]).delete == [old[0]]
 
 
 def test_node_in_backoff_keeps_its_failed_pod_until_the_template_changes() -> None:
     failed, others = pod("a", "n0", phase="Failed", ready=False), [pod("b", "n1"), pod("c", "n2")]
-    assert plan(make_set(), NODES, [failed, *others], "new", 0.0, {"n0"}).delete == []
+    assert plan_for(make_set(), NODES, [failed, *others], {"n0"}).delete == []
     old = [pod("a", "n0", "old", phase="Failed", ready=False), pod("b", "n1", "old"), pod("c", "n2", "old")]
-    assert plan(make_set(), NODES, old, "new", 0.0, {"n0"}).delete == [old[0]]
-    assert len(plan(make_set(), NODES, [failed, *old[1:]], "new", 0.0, {"n0"}).delete) == 0
+    assert plan_for(make_set(), NODES, old, {"n0"}).delete == [old[0]]
+    assert len(plan_for(make_set(), NODES, [failed, *old[1:]], {"n0"}).delete) == 0
 
 
 def test_status_counts_the_older_of_two_pods_on_a_node() -> None:
     pods = [pod("a", "n0", "old"), pod("b", "n0", ready=False)]
-    status = status_of(SURGING, NODES[:1], pods, "new", None, 0.0)
+    status = status_of(SURGING, summarize_daemons(SURGING, NODES[:1], pods, "new"), None)
     assert (status["numberReady"], status["numberAvailable"], status.get("updatedNumberScheduled")) == (1, 1, None)
 
 

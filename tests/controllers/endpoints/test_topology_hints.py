@@ -7,11 +7,21 @@ import pytest
 from kajitori.api.kinds.core import NODE, POD, SERVICE
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.controllers.endpoints.endpointslice import EndpointSliceController
-from kajitori.controllers.endpoints.topology import NoHints, assign, zone_capacities
+from kajitori.controllers.endpoints.topology import Capacities, ZoneHints, zone_capacities
 
 
 def make_endpoints(**zones: int) -> list[dict[str, Any]]:
     return [{"conditions": {"ready": True}, "zone": zone} for zone, count in zones.items() for _ in range(count)]
+
+
+def assign(endpoints, cpu_by_zone):
+    """Returns the endpoints with their hints, and the reason against hints."""
+    hints = ZoneHints()
+    named = [each | {"targetRef": {"name": f"pod-{number}"}} for number, each in enumerate(endpoints)]
+    for each in named:
+        hints.put(each["targetRef"]["name"], {"IPv4": each})
+    obstacle = hints.balance(Capacities(cpu_by_zone))["IPv4"]
+    return [hints.applied_to(each, "IPv4") for each in named], obstacle
 
 
 def served(endpoints: list[dict[str, Any]]) -> list[str]:
@@ -19,21 +29,18 @@ def served(endpoints: list[dict[str, Any]]) -> list[str]:
 
 
 def test_balanced_zones_keep_their_own_endpoints() -> None:
-    endpoints = make_endpoints(a=2, b=2)
-    assign(endpoints, {"a": 4000, "b": 4000})
+    endpoints, _ = assign(make_endpoints(a=2, b=2), {"a": 4000, "b": 4000})
     assert served(endpoints) == ["a", "a", "b", "b"]
 
 
 def test_zone_with_a_surplus_serves_one_with_a_deficit() -> None:
-    endpoints = make_endpoints(a=5, b=1)
-    assign(endpoints, {"a": 4000, "b": 4000})
+    endpoints, _ = assign(make_endpoints(a=5, b=1), {"a": 4000, "b": 4000})
     assert sorted(served(endpoints)) == ["a", "a", "a", "b", "b", "b"]
     assert served(endpoints)[-1] == "b"
 
 
 def test_endpoints_that_are_not_ready_get_no_hint() -> None:
-    endpoints = [*make_endpoints(a=1, b=1), {"conditions": {"ready": False}, "zone": "a"}]
-    assign(endpoints, {"a": 1, "b": 1})
+    endpoints, _ = assign([*make_endpoints(a=1, b=1), {"conditions": {"ready": False}, "zone": "a"}], {"a": 1, "b": 1})
     assert "hints" not in endpoints[2]
 
 
@@ -48,9 +55,8 @@ def test_endpoints_that_are_not_ready_get_no_hint() -> None:
 def test_no_hints_if_a_zone_would_be_overloaded(
     endpoints: list[dict[str, Any]], capacities: dict[str, int], why: str
 ) -> None:
-    with pytest.raises(NoHints) as caught:
-        assign(endpoints, capacities)
-    assert why in str(caught.value)
+    endpoints, obstacle = assign(endpoints, capacities)
+    assert why in obstacle
     assert not any("hints" in endpoint for endpoint in endpoints)
 
 
@@ -64,11 +70,9 @@ def make_node(name: str, zone: str, cpu: str = "4", ready: str = "True", **label
 def test_capacities_are_those_of_ready_workers() -> None:
     master = make_node("m", "a", **{"node-role.kubernetes.io/control-plane": ""})
     nodes = [master, make_node("x", "a"), make_node("y", "b", "500m"), make_node("z", "b", ready="False")]
-    assert zone_capacities(nodes) == {"a": 4000, "b": 500}
-    with pytest.raises(NoHints, match="one zone"):
-        zone_capacities(nodes[:2])
-    with pytest.raises(NoHints, match="Insufficient Node information"):
-        zone_capacities([*nodes, make_node("n", "")])
+    assert zone_capacities(nodes) == Capacities({"a": 4000, "b": 500}, obstacle="")
+    assert "one zone" in zone_capacities(nodes[:2]).obstacle
+    assert "Insufficient Node information" in zone_capacities([*nodes, make_node("n", "")]).obstacle
 
 
 def test_hints_come_and_go_with_the_annotation(loops: Any) -> None:

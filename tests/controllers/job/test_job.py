@@ -13,6 +13,8 @@ from kajitori.controllers.job.orphans import OrphanedJobPodController
 from kajitori.controllers.job.plan import plan
 from kajitori.controllers.job.pods import FINALIZER, INDEX_FAILURES_ANNOTATION, make_pod
 from kajitori.controllers.job.policies import early_success, match_failure_policy
+from kajitori.controllers.job.summary import JobPods
+from tests.support.controllers.summaries import summarize
 
 NOW_S = 1_800_000_000.0
 
@@ -62,6 +64,10 @@ def pod(
     return made
 
 
+def plan_for(job, pods, now_s, past=None):
+    return plan(job, summarize(JobPods(), pods), now_s, past)
+
+
 @pytest.mark.parametrize(
     ("text", "values"), [("", set()), ("0", {0}), ("0,1", {0, 1}), ("1-3,5,7,8", {1, 2, 3, 5, 7, 8})]
 )
@@ -75,31 +81,31 @@ def test_only_the_indexes_of_the_job_count() -> None:
 
 
 def test_creates_only_the_pods_that_are_still_needed() -> None:
-    assert len(plan(make_job(parallelism=3, completions=5), [], NOW_S).create) == 3
+    assert len(plan_for(make_job(parallelism=3, completions=5), [], NOW_S).create) == 3
     running = [pod("a"), pod("b")]
-    assert len(plan(make_job(parallelism=3, completions=5), running, NOW_S).create) == 1
+    assert len(plan_for(make_job(parallelism=3, completions=5), running, NOW_S).create) == 1
     done = make_job(parallelism=3, completions=5) | {"status": {"succeeded": 4}}
-    assert len(plan(done, [], NOW_S).create) == 1
-    fewer = plan(make_job(parallelism=1, completions=5), running, NOW_S)
+    assert len(plan_for(done, [], NOW_S).create) == 1
+    fewer = plan_for(make_job(parallelism=1, completions=5), running, NOW_S)
     assert len(fewer.drop) == 1 and not fewer.create
 
 
 def test_a_work_queue_makes_no_new_pods_once_one_succeeded() -> None:
     job = make_job(parallelism=3)
     del job["spec"]["completions"]
-    assert len(plan(job, [], NOW_S).create) == 3
-    assert plan(job, [pod("a", "Succeeded"), pod("b")], NOW_S).create == []
-    ended = plan(job, [pod("a", "Succeeded"), pod("b", "Succeeded")], NOW_S)
+    assert len(plan_for(job, [], NOW_S).create) == 3
+    assert plan_for(job, [pod("a", "Succeeded"), pod("b")], NOW_S).create == []
+    ended = plan_for(job, [pod("a", "Succeeded"), pod("b", "Succeeded")], NOW_S)
     assert condition_of({"status": ended.status}, "SuccessCriteriaMet")
 
 
 def test_pod_is_recorded_as_uncounted_before_its_finalizer_is_removed() -> None:
     job, ended = make_job(), pod("a", "Succeeded")
-    first = plan(job, [ended], NOW_S)
+    first = plan_for(job, [ended], NOW_S)
     assert first.status["uncountedTerminatedPods"] == {"succeeded": ["a"]}
     assert first.release == [ended]
     assert "succeeded" not in first.status and condition_of({"status": first.status}, "Complete") is None
-    second = plan(job | {"status": first.status}, [pod("a", "Succeeded", counted=True)], NOW_S)
+    second = plan_for(job | {"status": first.status}, [pod("a", "Succeeded", counted=True)], NOW_S)
     assert second.status["uncountedTerminatedPods"] == {}
     assert second.status["succeeded"] == 1
     complete = condition_of({"status": second.status}, "Complete")
@@ -109,21 +115,21 @@ def test_pod_is_recorded_as_uncounted_before_its_finalizer_is_removed() -> None:
 
 def test_a_crash_between_the_steps_counts_once() -> None:
     status = {"uncountedTerminatedPods": {"failed": ["a"]}, "failed": 2, "startTime": timestamp(NOW_S)}
-    again = plan(make_job() | {"status": status}, [pod("a", "Failed")], NOW_S)
+    again = plan_for(make_job() | {"status": status}, [pod("a", "Failed")], NOW_S)
     assert again.status["failed"] == 2 and again.release
-    gone = plan(make_job() | {"status": status}, [], NOW_S)
+    gone = plan_for(make_job() | {"status": status}, [], NOW_S)
     assert gone.status["failed"] == 3
 
 
 def test_failures_beyond_the_limit_fail_the_job_when_all_pods_have_ended() -> None:
     job = make_job(backoffLimit=1, parallelism=2, completions=2)
     pods = [pod("a", "Failed"), pod("b", "Failed"), pod("c")]
-    first = plan(job, pods, NOW_S)
+    first = plan_for(job, pods, NOW_S)
     target = condition_of({"status": first.status}, "FailureTarget")
     assert target is not None and target["reason"] == "BackoffLimitExceeded"
     assert first.drop == [pods[2]]
     assert condition_of({"status": first.status}, "Failed") is None
-    last = plan(
+    last = plan_for(
         job | {"status": first.status}, [pod("a", "Failed", counted=True), pod("b", "Failed", counted=True)], NOW_S
     )
     assert condition_of({"status": last.status}, "Failed")
@@ -132,23 +138,23 @@ def test_failures_beyond_the_limit_fail_the_job_when_all_pods_have_ended() -> No
 
 def test_restarts_in_place_count_against_the_limit() -> None:
     job = make_job(restart="OnFailure", backoffLimit=3)
-    assert condition_of({"status": plan(job, [pod("a", restarts=2)], NOW_S).status}, "FailureTarget") is None
-    assert condition_of({"status": plan(job, [pod("a", restarts=3)], NOW_S).status}, "FailureTarget")
+    assert condition_of({"status": plan_for(job, [pod("a", restarts=2)], NOW_S).status}, "FailureTarget") is None
+    assert condition_of({"status": plan_for(job, [pod("a", restarts=3)], NOW_S).status}, "FailureTarget")
 
 
 def test_restarts_of_an_init_container_count_against_the_limit() -> None:
     starting = pod("a", "Pending")
     starting["status"] = {"phase": "Pending", "initContainerStatuses": [{"name": "init", "restartCount": 9}]}
     target = condition_of(
-        {"status": plan(make_job(restart="OnFailure", backoffLimit=2), [starting], NOW_S).status}, "FailureTarget"
+        {"status": plan_for(make_job(restart="OnFailure", backoffLimit=2), [starting], NOW_S).status}, "FailureTarget"
     )
     assert target is not None and target["reason"] == "BackoffLimitExceeded"
 
 
 def test_the_deadline_is_waited_for_and_kept() -> None:
     job = make_job(activeDeadlineSeconds=60) | {"status": {"startTime": timestamp(NOW_S - 20)}}
-    assert plan(job, [pod("a")], NOW_S).again_s == 40
-    late = plan(job, [pod("a")], NOW_S + 40)
+    assert plan_for(job, [pod("a")], NOW_S).again_s == 40
+    late = plan_for(job, [pod("a")], NOW_S + 40)
     target = condition_of({"status": late.status}, "FailureTarget")
     assert target is not None and target["reason"] == "DeadlineExceeded" and late.drop
 
@@ -159,31 +165,31 @@ def test_failed_pods_are_replaced_with_backoff() -> None:
     assert failures.wait_s(NOW_S) == 15
     assert failures.after([pod("c", "Succeeded", ended=NOW_S)], []).wait_s(NOW_S) == 0
     assert failures.after([pod("c", "Succeeded", ended=NOW_S)], [pod("d", "Failed", ended=NOW_S + 1)]).count == 1
-    waiting = plan(make_job(), pods, NOW_S)
+    waiting = plan_for(make_job(), pods, NOW_S)
     assert (waiting.create, waiting.again_s) == ([], 15)
 
 
 def test_the_back_off_outlives_the_failed_pods_and_a_restart() -> None:
-    past = plan(make_job(), [pod("a", "Failed"), pod("b", "Failed")], NOW_S).failures
-    assert plan(make_job(), [], NOW_S, past).again_s == 20
+    past = plan_for(make_job(), [pod("a", "Failed"), pod("b", "Failed")], NOW_S).failures
+    assert plan_for(make_job(), [], NOW_S, past).again_s == 20
     left = [pod("a", "Failed", counted=True), pod("b", "Failed", counted=True)]
-    assert plan(make_job() | {"status": {"failed": 2}}, left, NOW_S).again_s == 20
+    assert plan_for(make_job() | {"status": {"failed": 2}}, left, NOW_S).again_s == 20
 
 
 def test_a_deleted_pod_is_replaced_after_the_back_off_unless_the_policy_waits_for_its_end() -> None:
     leaving = pod("a", deleting=True)
-    todo = plan(make_job(), [leaving], NOW_S)
+    todo = plan_for(make_job(), [leaving], NOW_S)
     assert (todo.create, todo.again_s, todo.release) == ([], 10, [leaving])
-    assert len(plan(make_job(), [leaving], NOW_S + 10).create) == 1
-    patient = plan(make_job(podReplacementPolicy="Failed"), [leaving], NOW_S + 10)
+    assert len(plan_for(make_job(), [leaving], NOW_S + 10).create) == 1
+    patient = plan_for(make_job(podReplacementPolicy="Failed"), [leaving], NOW_S + 10)
     assert (patient.create, patient.release, patient.status["terminating"]) == ([], [], 1)
 
 
 def test_suspension_drops_pods_without_counting_them() -> None:
     job = make_job(suspend=True) | {"status": {"startTime": timestamp(NOW_S)}}
-    todo = plan(job, [pod("a")], NOW_S)
+    todo = plan_for(job, [pod("a")], NOW_S)
     assert len(todo.drop) == 1 and "startTime" not in todo.status
-    resumed = plan(make_job() | {"status": todo.status}, [], NOW_S + 9)
+    resumed = plan_for(make_job() | {"status": todo.status}, [], NOW_S + 9)
     suspended = condition_of({"status": resumed.status}, "Suspended")
     assert suspended is not None and suspended["status"] == "False"
     assert resumed.status["startTime"] == timestamp(NOW_S + 9)
@@ -194,29 +200,29 @@ def indexed(**spec: Any) -> dict[str, Any]:
 
 
 def test_indexes_are_filled_from_the_lowest_and_shown_as_ranges() -> None:
-    todo = plan(indexed(), [pod("a", index=1), pod("b", "Succeeded", index=0)], NOW_S)
+    todo = plan_for(indexed(), [pod("a", index=1), pod("b", "Succeeded", index=0)], NOW_S)
     assert [index for index, _ in todo.create] == [2, 3]
     assert todo.status["completedIndexes"] == "0"
     job = indexed() | {"status": {"completedIndexes": "0-2", "succeeded": 3}}
-    done = plan(job, [pod("d", "Succeeded", index=3)], NOW_S)
+    done = plan_for(job, [pod("d", "Succeeded", index=3)], NOW_S)
     assert done.status["completedIndexes"] == "0-3"
     assert condition_of({"status": done.status}, "SuccessCriteriaMet")
 
 
 def test_duplicate_index_deletes_the_younger_pod() -> None:
     pods = [pod("a", index=0), pod("b", index=0, made=NOW_S - 9)]
-    assert [p["metadata"]["name"] for p in plan(indexed(), pods, NOW_S).drop] == ["b"]
+    assert [p["metadata"]["name"] for p in plan_for(indexed(), pods, NOW_S).drop] == ["b"]
 
 
 def test_a_smaller_indexed_job_loses_its_highest_indexes() -> None:
     pods = [pod(str(index), index=index, made=NOW_S - 100 + index) for index in (4, 3, 2, 1, 0)]
-    fewer = plan(indexed(completions=2, parallelism=2), pods, NOW_S)
+    fewer = plan_for(indexed(completions=2, parallelism=2), pods, NOW_S)
     assert {p["metadata"]["name"] for p in fewer.drop} == {"2", "3", "4"}
 
 
 def test_a_round_counts_a_bounded_number_of_pods() -> None:
     pods = [pod(f"p{i}", "Succeeded") for i in range(600)]
-    first = plan(make_job(completions=600, parallelism=600), pods, NOW_S)
+    first = plan_for(make_job(completions=600, parallelism=600), pods, NOW_S)
     assert len(first.release) == len(first.status["uncountedTerminatedPods"]["succeeded"]) == 500
     assert condition_of({"status": first.status}, "Complete") is None
 
@@ -231,16 +237,16 @@ def test_an_index_that_fails_too_often_fails_alone() -> None:
     }
     job = make_job(**spec)
     failed = pod("a", "Failed", index=0, ended=NOW_S - 60, job=spec)
-    once = plan(job, [failed, pod("b", index=1, job=spec)], NOW_S)
+    once = plan_for(job, [failed, pod("b", index=1, job=spec)], NOW_S)
     assert once.create == [(0, failed)] and once.status["failedIndexes"] == ""
     # The failed pod is kept until its successor has taken over the count, even if someone deletes it.
     assert once.release == []
     assert make_pod(job, 0, failed)["metadata"]["annotations"][INDEX_FAILURES_ANNOTATION] == "1"
-    assert plan(job, [failed, pod("b", index=1, job=spec), pod("c", index=0, job=spec)], NOW_S).release == [failed]
-    twice = plan(job, [pod("a", "Failed", index=0, failures=1, job=spec), pod("b", index=1, job=spec)], NOW_S)
+    assert plan_for(job, [failed, pod("b", index=1, job=spec), pod("c", index=0, job=spec)], NOW_S).release == [failed]
+    twice = plan_for(job, [pod("a", "Failed", index=0, failures=1, job=spec), pod("b", index=1, job=spec)], NOW_S)
     assert twice.status["failedIndexes"] == "0" and twice.create == []
     job["status"] = {"completedIndexes": "1", "failedIndexes": "0"}
-    target = condition_of({"status": plan(job, [], NOW_S).status}, "FailureTarget")
+    target = condition_of({"status": plan_for(job, [], NOW_S).status}, "FailureTarget")
     assert target is not None and target["reason"] == "FailedIndexes"
 
 
@@ -260,9 +266,9 @@ def test_the_pod_failure_policy() -> None:
     job = make_job(podFailurePolicy={"rules": rules})
     assert match_failure_policy(job, pod("a", "Failed", code=1)).action == "Count"
     evicted = pod("a", "Failed", code=1, conditions=[{"type": "DisruptionTarget", "status": "True"}])
-    ignored = plan(job, [evicted], NOW_S)
+    ignored = plan_for(job, [evicted], NOW_S)
     assert ignored.status["uncountedTerminatedPods"] == {} and ignored.release == [evicted]
-    fatal = condition_of({"status": plan(job, [pod("a", "Failed", code=42)], NOW_S).status}, "FailureTarget")
+    fatal = condition_of({"status": plan_for(job, [pod("a", "Failed", code=42)], NOW_S).status}, "FailureTarget")
     assert fatal is not None and fatal["reason"] == "PodFailurePolicy"
     assert fatal["message"] == "Container c for pod default/a failed with exit code 42 matching FailJob rule at index 0"
 

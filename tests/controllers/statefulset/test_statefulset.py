@@ -7,8 +7,10 @@ from kajitori.api.kinds.apps import CONTROLLER_REVISION, STATEFUL_SET
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.controllers.statefulset.controller import StatefulSetController
 from kajitori.controllers.statefulset.identity import claim_owners, make_pod, ordinal_of
-from kajitori.controllers.statefulset.plan import Create, Delete, Revisions, _place, plan
+from kajitori.controllers.statefulset.members import Members
+from kajitori.controllers.statefulset.plan import Create, Delete, Revisions, plan
 from kajitori.upstream.features import Features, using
+from tests.support.controllers.summaries import summarize
 
 REVISIONS = Revisions("db-old", "db-new")
 
@@ -46,7 +48,7 @@ def pod(ordinal: int, revision: str = "db-new", state: str = "ready") -> dict[st
 
 def decide(statefulset: dict[str, Any], *pods: dict[str, Any]) -> list[str]:
     shown = []
-    for action in plan(statefulset, pods, REVISIONS, 0.0).actions:
+    for action in plan(statefulset, summarize(Members(statefulset), pods), REVISIONS):
         match action:
             case Create(ordinal, revision):
                 shown.append(f"create {ordinal} {revision}")
@@ -316,4 +318,4 @@ def test_a_pod_waits_until_its_predecessors_claim_is_collected(loops: Any) -> No
 
 def test_pod_without_an_ordinal_hides_no_other() -> None:
     stray, own = ({"metadata": {"name": name}} for name in ("db-copy", "db-0"))
-    assert _place({"metadata": {"name": "db"}, "spec": {"replicas": 1}}, [stray, own]) == ({0: own}, [])
+    assert summarize(Members({"metadata": {"name": "db"}, "spec": {"replicas": 1}}), [stray, own]).pods == {0: own}

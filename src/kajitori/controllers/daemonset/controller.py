@@ -11,13 +11,13 @@ from kajitori.api.objects.pods import phase
 from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.daemonset.nodes import DaemonPods
 from kajitori.controllers.daemonset.placement import make_pod
 from kajitori.controllers.daemonset.plan import plan, status_of
 from kajitori.controllers.history import History, pod_hash
-from kajitori.controllers.label_matches import Selectors, selector_of
-from kajitori.controllers.ownership import adopters, claim
-from kajitori.controllers.pods import next_available_s
+from kajitori.controllers.label_matches import selector_of
+from kajitori.controllers.owned_pods import OwnedPods
 from kajitori.kit.backoff import Backoff
 
 GENERATION_ANNOTATION = "deprecated.daemonset.template.generation"
@@ -43,11 +43,11 @@ class DaemonSetController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.sets = context.informer(DAEMON_SET)
-        self.pods = context.index_by_controller(POD)
+        # Even without pods the summary saves work, because it has the state of every node.
+        self.pods = OwnedPods(context, DAEMON_SET, self._new_summary, lambda each: each["spec"], kept_from=0)
         self.nodes = context.informer(NODE)
         self.history = History(context, DAEMON_SET, LABEL_CONTROLLER_REVISION_HASH)
         self.events = context.recorder(self.name)
-        self._selectors = Selectors(self.sets, selector_of)
         self._failures: dict[ObjectKey, dict[str, Failures]] = {}
         """Failures by DaemonSet and node."""
 
@@ -56,9 +56,23 @@ class DaemonSetController(Controller):
             own(DAEMON_SET),
             owned(POD, "DaemonSet"),
             owned(CONTROLLER_REVISION, "DaemonSet"),
-            mapped(POD, lambda pod: adopters(self._selectors, pod), only=ORPHANS),
-            mapped(NODE, lambda _: [key_of(s) for s in self.sets.list()], changed=_placement_changed),
+            self.pods.orphans(),
+            mapped(NODE, self._note_node, changed=_placement_changed),
         )
+
+    def _new_summary(self, daemonset: Object) -> DaemonPods:
+        return DaemonPods(daemonset, self._find_node, map(name_of, self.nodes.list()))
+
+    def _find_node(self, name: str) -> Object | None:
+        return self.nodes.get(ObjectKey("", name))
+
+    def _note_node(self, node: Object) -> list[ObjectKey]:
+        """Have every DaemonSet read a changed node again. Returns their keys."""
+        keys = [key_of(daemonset) for daemonset in self.sets.list()]
+        for key in keys:
+            if pods := self.pods.peek(key):
+                pods.changed_nodes.add(name_of(node))
+        return keys
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         daemonset = self.sets.get(key)
@@ -66,56 +80,57 @@ class DaemonSetController(Controller):
             self._failures.pop(key, None)
             return None
         selector = selector_of(daemonset)
-        pods = await claim(self.context, DAEMON_SET, daemonset, selector, POD)
+        pods = await self.pods.claim(daemonset)
         if selector.empty or is_deleting(daemonset):
             return None
         revision, collisions = await self.history.current(daemonset, selector)
-        digest, nodes = pod_hash(revision), self.nodes.list()
         if await self._merge_revisions(daemonset, revision, pods):
             return 0.0
-        resting = self._nodes_in_backoff(key, daemonset, nodes)
-        todo = plan(daemonset, nodes, pods, digest, self.clock.now(), resting)
+        digest, resting = pod_hash(revision), self._nodes_in_backoff(key, daemonset)
+        pods = self._evaluate(daemonset, digest)
+        todo = plan(daemonset, pods, self.clock.now(), resting)
         self._note_ended(key, daemonset, todo.ended)
         error = await self._carry_out(daemonset, todo.create, todo.delete, digest)
-        left = await claim(self.context, DAEMON_SET, daemonset, selector, POD)
-        now_s = self.clock.now()
-        await self.writes.update_status(
-            DAEMON_SET, daemonset, status_of(daemonset, nodes, left, digest, collisions, now_s)
-        )
+        pods = self._evaluate(daemonset, digest)
+        waits = [*resting.values(), self.pods.next_available_s(key)]
+        await self.writes.update_status(DAEMON_SET, daemonset, status_of(daemonset, pods, collisions))
         if error is not None:
             raise error
-        used = {labels_of(p).get(LABEL_CONTROLLER_REVISION_HASH, "") for p in left}
-        live = {name_of(r) for r in self.history.of(daemonset) if pod_hash(r) in used} | {name_of(revision)}
-        await self.history.truncate(daemonset, live)
-        waits = [*resting.values(), next_available_s(left, daemonset["spec"].get("minReadySeconds") or 0, now_s)]
+        live = {name_of(each) for each in self.history.of(daemonset) if pod_hash(each) in pods.revisions.states()}
+        await self.history.truncate(daemonset, {*live, name_of(revision)})
         return min((wait for wait in waits if wait is not None), default=None)
 
-    async def _merge_revisions(self, daemonset: Object, kept: Object, pods: Iterable[Object]) -> bool:
+    def _evaluate(self, daemonset: Object, digest: str) -> DaemonPods:
+        """The summary of the pods and nodes as they are in the cache now."""
+        pods = self.pods.of(daemonset)
+        pods.evaluate(digest, self.clock.now())
+        return pods
+
+    async def _merge_revisions(self, daemonset: Object, kept: Object, pods: DaemonPods) -> bool:
         """Keep only one of several revisions with the same template, which an adoption can bring together.
 
         The pods of the others get its hash, so that they do not count as outdated. Returns whether there were any.
         """
         doubles = [r for r in self.history.of(daemonset) if name_of(r) != name_of(kept) and r["data"] == kept["data"]]
         hashes = {pod_hash(revision) for revision in doubles}
-        for pod in pods:
-            if labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) in hashes:
-                await self.writes.patch(
-                    POD, pod, {"metadata": {"labels": {LABEL_CONTROLLER_REVISION_HASH: pod_hash(kept)}}}
-                )
+        patch = {"metadata": {"labels": {LABEL_CONTROLLER_REVISION_HASH: pod_hash(kept)}}}
+        for name in pods.revisions.select(lambda digest: digest in hashes):
+            await self.writes.patch(POD, pods.pod(name), patch)
         for revision in doubles:
             await self.writes.delete(CONTROLLER_REVISION, revision)
         return bool(doubles)
 
-    def _nodes_in_backoff(self, key: ObjectKey, daemonset: Object, nodes: Iterable[Object]) -> dict[str, float]:
+    def _nodes_in_backoff(self, key: ObjectKey, daemonset: Object) -> dict[str, float]:
         """Nodes where a failed pod is kept for now, with the seconds left. A change of the set ends every wait."""
-        known, now_s = {name_of(node) for node in nodes}, self.clock.monotonic()
+        now_s = self.clock.monotonic()
         generation = daemonset["metadata"].get("generation", 0)
         found = self._failures.get(key, {})
-        kept = {node: past for node, past in found.items() if node in known and past.generation == generation}
+        kept = {node: past for node, past in found.items() if self._find_node(node) and past.generation == generation}
         self._failures[key] = kept
         return {node: past.until_s - now_s for node, past in kept.items() if past.until_s > now_s}
 
     def _note_ended(self, key: ObjectKey, daemonset: Object, ended: Iterable[Object]) -> None:
+        """Record an event for each pod that ended by itself, and lengthen the back-off of a node where one failed."""
         now_s, failures = self.clock.monotonic(), self._failures[key]
         for pod in ended:
             node = pod["spec"].get("nodeName", "")
@@ -133,6 +148,7 @@ class DaemonSetController(Controller):
     async def _carry_out(
         self, daemonset: Object, create: list[str], delete: list[Object], digest: str
     ) -> Exception | None:
+        """Create a pod on each node in `create`, and delete the others. Returns the first error."""
         labels = {LABEL_CONTROLLER_REVISION_HASH: digest}
         generation = annotations_of(daemonset).get(GENERATION_ANNOTATION)
         if generation:

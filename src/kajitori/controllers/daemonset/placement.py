@@ -1,21 +1,26 @@
 """Selects the nodes for a DaemonSet's pods, and binds a pod to one of them. Pure."""
 
-from collections.abc import Iterable
+from typing import NamedTuple
 
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object
 from kajitori.api.objects.node_fit import daemon_spec, matches_affinity, taints_of, untolerated
 from kajitori.controllers.pods import pod_from_template
 
 
-def fit(template: Object, node: Object) -> tuple[bool, bool]:
+class Fit(NamedTuple):
+    may_start: bool
+    may_stay: bool
+
+
+def fit(template: Object, node: Object) -> Fit:
     """Whether a pod should be started on the node, and whether a pod that runs there may stay."""
     spec = daemon_spec(template)
     if not matches_affinity(spec, node):
-        return False, False
+        return Fit(may_start=False, may_stay=False)
     taints = taints_of(node)
     may_start = not untolerated(spec, taints, ("NoSchedule", "NoExecute"))
     may_stay = not untolerated(spec, taints, ("NoExecute",))
-    return may_start, may_stay
+    return Fit(may_start, may_stay)
 
 
 def make_pod(daemonset: Object, node: str, pod_labels: dict[str, str]) -> Object:
@@ -44,15 +49,3 @@ def node_of(pod: Object) -> str:
             if field["key"] == "metadata.name" and field["operator"] == "In" and len(field["values"]) == 1:
                 return str(field["values"][0])
     return ""
-
-
-def by_node(pods: Iterable[Object]) -> dict[str, list[Object]]:
-    """Pods by node: on each, bound pods first, then the oldest."""
-
-    def age(pod: Object) -> tuple[bool, str, str]:
-        return not pod["spec"].get("nodeName"), pod["metadata"].get("creationTimestamp") or "", name_of(pod)
-
-    found: dict[str, list[Object]] = {}
-    for pod in sorted(pods, key=age):
-        found.setdefault(node_of(pod), []).append(pod)
-    return found

@@ -22,8 +22,6 @@ from kajitori.controllers.endpoints.trigger_times import ANNOTATION as TRIGGER_T
 MANAGER = "endpointslicemirroring-controller.k8s.io"
 LEADER = "control-plane.alpha.kubernetes.io/leader"
 _PORTS_MAX = 100
-_Entry = tuple[str, list[Object], Object]
-"""An address type, ports and an endpoint."""
 
 
 class EndpointSliceMirroringController(Controller):
@@ -83,7 +81,7 @@ def is_mirrored(endpoints: Object) -> bool:
 def groups_of(endpoints: Object) -> list[slices.Group]:
     """Groups of endpoints, each with the ready ones first. An address in several subsets is one endpoint with the ports
     of them all."""
-    found: dict[str, list[_Entry]] = {}
+    found: dict[str, list[slices.Group]] = {}
     for subset in endpoints.get("subsets") or ():
         ports = [_port(port) for port in subset.get("ports") or ()]
         addresses = [(a, True) for a in subset.get("addresses") or ()]
@@ -94,18 +92,19 @@ def groups_of(endpoints: Object) -> list[slices.Group]:
                 if address.get(field):
                     entry[field] = address[field]
             _add_entry(found.setdefault(str(entry), []), ports, entry)
-    entries = [entry for of_address in found.values() for entry in of_address]
-    return slices.group(sorted(entries, key=lambda entry: not entry[2]["conditions"]["ready"]))
+    singles = [group for of_address in found.values() for group in of_address]
+    return slices.merge(sorted(singles, key=lambda group: not group.endpoints[0]["conditions"]["ready"]))
 
 
-def _add_entry(of_address: list[_Entry], ports: list[Object], endpoint: Object) -> None:
-    """Joins the ports with the address's last ones, unless a slice could not hold them all."""
-    known = of_address[-1][1] if of_address else []
+def _add_entry(of_address: list[slices.Group], ports: list[Object], endpoint: Object) -> None:
+    """Add ports to an address's last group, or start another if one slice could not hold them all."""
+    known = of_address[-1].ports if of_address else []
     names = {port["name"] for port in (*known, *ports)}
-    if known and len(known) + len(ports) == len(names) <= _PORTS_MAX:
+    has_distinct_names = len(names) == len(known) + len(ports)
+    if known and has_distinct_names and len(names) <= _PORTS_MAX:
         known += ports
     else:
-        of_address.append((address_type(endpoint["addresses"][0]), list(ports), endpoint))
+        of_address.append(slices.Group(address_type(endpoint["addresses"][0]), list(ports), [endpoint]))
 
 
 def _cut(groups: Iterable[slices.Group], most: int) -> int:

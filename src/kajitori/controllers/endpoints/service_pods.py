@@ -8,15 +8,27 @@ from kajitori.api.objects.pods import is_ready, is_sidecar, is_terminal, node_na
 ZONE_AWARE = ("PreferClose", "PreferSameZone", "PreferSameNode")
 
 
+def selects_pods(service: Object) -> bool:
+    """Whether the Service's endpoints follow from pods. Those of any other Service are its owner's to write."""
+    return bool(service["spec"].get("selector")) and service["spec"].get("type") != "ExternalName"
+
+
+def version_of(obj: Object) -> str:
+    """The object's resourceVersion. Services have no generation, so only this shows every change of one."""
+    return str(obj["metadata"]["resourceVersion"])
+
+
 def is_headless(service: Object) -> bool:
     return bool(service["spec"].get("clusterIP") == "None")
 
 
 def publishes_unready(service: Object) -> bool:
+    """Whether the Service lists all its pods as ready."""
     return bool(service["spec"].get("publishNotReadyAddresses"))
 
 
 def pod_ips(pod: Object) -> list[str]:
+    """The pod's addresses, at most one of each family."""
     status = pod.get("status") or {}
     ips = [entry["ip"] for entry in status.get("podIPs") or ()]
     return ips or ([status["podIP"]] if status.get("podIP") else [])
@@ -27,7 +39,13 @@ def address_type(ip: str) -> str:
 
 
 def address_types(service: Object) -> list[str]:
+    """The Service's address families, the primary one first."""
     return list(service["spec"].get("ipFamilies") or ("IPv4",))
+
+
+def pod_of(entry: Object) -> str:
+    """The name of the pod behind an entry of an EndpointSlice; empty if it names none."""
+    return str((entry.get("targetRef") or {}).get("name", ""))
 
 
 def may_serve(pod: Object) -> bool:
@@ -91,6 +109,7 @@ def ports(service: Object, pod: Object) -> list[Object]:
 
 
 def target_port(port: Object, pod: Object) -> int | None:
+    """The number under which the pod serves a port of a Service; None if it lacks a port of that name."""
     target = port.get("targetPort")
     if target is None or target == 0 or target == "":
         return int(port["port"])
@@ -105,12 +124,13 @@ def target_port(port: Object, pod: Object) -> int | None:
 
 
 def _port_bearers(pod: Object) -> Iterable[Object]:
+    """The containers that run as long as the pod: the main ones and the sidecars."""
     yield from pod["spec"].get("containers") or ()
     yield from (c for c in pod["spec"].get("initContainers") or () if is_sidecar(c))
 
 
 def matters(new: Object, old: Object) -> bool:
-    """Whether a change of a pod can change its endpoint."""
+    """Whether a change of a pod can change its endpoint. It must cover every mutable field that is read here."""
     return _facts(new) != _facts(old)
 
 

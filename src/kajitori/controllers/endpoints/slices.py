@@ -4,6 +4,8 @@ import copy
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
+import orjson
+
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, owner_reference
 from kajitori.controllers.endpoints.trigger_times import ANNOTATION as TRIGGER_TIME
 
@@ -37,35 +39,50 @@ class SliceTemplate:
     """None keeps all annotations that others wrote on a slice."""
 
 
-def group(entries: Iterable[tuple[str, list[Object], Object]]) -> list[Group]:
-    """Group triples of address type, ports and endpoint."""
-    groups: dict[str, Group] = {}
-    for address_type, ports, endpoint in entries:
-        found = groups.setdefault(f"{address_type} {ports}", Group(address_type, ports))
-        found.endpoints.append(endpoint)
-    return list(groups.values())
+def merge(groups: Iterable[Group]) -> list[Group]:
+    """Join the groups that have equal address types and ports, in any order. The results are new groups."""
+    merged: dict[tuple[str, bytes], Group] = {}
+    for each in groups:
+        key = each.address_type, orjson.dumps(_in_order(each.ports), option=orjson.OPT_SORT_KEYS)
+        merged.setdefault(key, Group(each.address_type, each.ports)).endpoints.extend(each.endpoints)
+    return list(merged.values())
 
 
 def plan(
-    groups: Sequence[Group], existing: Sequence[Object], template: SliceTemplate, most: int = ENDPOINTS_PER_SLICE_MAX
+    groups: Sequence[Group],
+    existing: Sequence[Object],
+    template: SliceTemplate,
+    most: int = ENDPOINTS_PER_SLICE_MAX,
+    settled: Sequence[Object] = (),
 ) -> Plan:
-    """Keep every endpoint in its slice, add new ones up to `most` for each slice, and delete slices that become empty.
+    """The writes after which the `existing` slices, and new ones, hold exactly the endpoints of the `groups`.
 
-    Instead of deleting one slice and creating another, the old one gets the new content: a client that follows the
-    slices never sees a moment with neither.
+    Every endpoint stays in its slice, a slice is filled up to `most`, and one that becomes empty is deleted. `settled`
+    are further slices, whose endpoints are right and not in the groups. They are written only to take new endpoints.
     """
     free = sorted(existing, key=name_of)
     result = Plan([], [], [])
     for wanted in groups:
-        ports = _in_order(wanted.ports)
-        mine = [s for s in free if s["addressType"] == wanted.address_type and _in_order(s.get("ports")) == ports]
+        mine = [each for each in free if _fits(each, wanted)]
         if not wanted.endpoints:
             # An empty slice distinguishes a Service without endpoints from one that is not known yet.
-            mine = mine or [s for s in free if s["addressType"] == wanted.address_type]
+            mine = mine or [each for each in free if each["addressType"] == wanted.address_type]
             mine = mine[:1]
-        free = [s for s in free if s not in mine]
-        _fill(wanted, mine, template, most, result)
+        free = [each for each in free if each not in mine]
+        _fill(wanted, mine, settled, template, most, result)
     result.delete.extend(free)
+    _reuse_deleted(result, template)
+    return result
+
+
+def _fits(endpoint_slice: Object, group: Group) -> bool:
+    """Whether the slice has the group's address type and ports."""
+    has_type = endpoint_slice["addressType"] == group.address_type
+    return has_type and _in_order(endpoint_slice.get("ports")) == _in_order(group.ports)
+
+
+def _reuse_deleted(result: Plan, template: SliceTemplate) -> None:
+    """Turn pairs of a creation and a deletion into updates, so that a client never sees a moment with neither slice."""
     for new in list(result.create):
         spare = next((old for old in result.delete if old["addressType"] == new["addressType"]), None)
         if spare is not None:
@@ -77,45 +94,51 @@ def plan(
                 "annotations": dict(template.annotations or {}),
             }
             result.update.append({**spare, "metadata": metadata, "endpoints": new["endpoints"], "ports": new["ports"]})
-    return result
 
 
-def _fill(wanted: Group, slices: list[Object], template: SliceTemplate, most: int, result: Plan) -> None:
-    """Put new endpoints into slices that are written anyway, the fullest first.
+def _fill(
+    wanted: Group, slices: list[Object], settled: Sequence[Object], template: SliceTemplate, most: int, result: Plan
+) -> None:
+    """Add the writes for one group, whose `slices` these are, to the plan.
 
-    The rest goes into one more slice if it fits there, otherwise into new ones: an unchanged slice causes no traffic to
-    the nodes.
+    New endpoints go into slices that are written anyway, the fullest first. The rest goes into one more slice if it
+    fits there, otherwise into new ones: an unchanged slice causes no traffic to the nodes.
     """
-    missing = {_identity(endpoint): endpoint for endpoint in wanted.endpoints}
+    if not slices and not wanted.endpoints:
+        result.create.append(_new(wanted, [], template))
+        return
+    unplaced = {_identity(endpoint): endpoint for endpoint in wanted.endpoints}
     written: list[Object] = []
     unchanged: list[Object] = []
     for present in slices:
-        kept = [missing.pop(_identity(e)) for e in present.get("endpoints") or () if _identity(e) in missing]
-        changed = _dressed(present, wanted, kept, template)
-        if present.get("endpoints") and not kept and wanted.endpoints:
+        identities = map(_identity, present.get("endpoints") or ())
+        kept = [unplaced.pop(identity) for identity in identities if identity in unplaced]
+        changed = _with_content(present, wanted, kept, template)
+        is_emptied = present.get("endpoints") and not kept
+        if is_emptied and wanted.endpoints:
             result.delete.append(present)
+        elif changed is present:
+            unchanged.append(present)
         else:
-            (unchanged if changed == present else written).append(changed)
-    rest = list(missing.values())
-    for piece in sorted(written, key=_size, reverse=True):
-        room = max(0, most - _size(piece))
-        piece["endpoints"] = piece["endpoints"] + rest[:room]
+            written.append(changed)
+    rest = list(unplaced.values())
+    for each in sorted(written, key=_size, reverse=True):
+        room = max(0, most - _size(each))
+        each["endpoints"] = each["endpoints"] + rest[:room]
         rest = rest[room:]
-    if not slices and not wanted.endpoints:
-        result.create.append(_new(wanted, [], template))
-    while rest:
-        fitting = [piece for piece in unchanged if _size(piece) + len(rest) <= most]
-        if fitting:
-            fullest = max(fitting, key=_size)
-            written.append({**fullest, "endpoints": [*(fullest.get("endpoints") or ()), *rest]})
-        else:
-            result.create.append(_new(wanted, rest[:most], template))
-        rest = [] if fitting else rest[most:]
     result.update.extend(written)
+    while rest:
+        roomy = [each for each in [*unchanged, *settled] if _size(each) + len(rest) <= most and _fits(each, wanted)]
+        if roomy:
+            fullest = max(sorted(roomy, key=name_of), key=_size)
+            result.update.append({**fullest, "endpoints": [*(fullest.get("endpoints") or ()), *rest]})
+            return
+        result.create.append(_new(wanted, rest[:most], template))
+        rest = rest[most:]
 
 
-def _size(piece: Object) -> int:
-    return len(piece.get("endpoints") or ())
+def _size(endpoint_slice: Object) -> int:
+    return len(endpoint_slice.get("endpoints") or ())
 
 
 def _in_order(ports: Iterable[Object] | None) -> list[Object]:
@@ -124,22 +147,20 @@ def _in_order(ports: Iterable[Object] | None) -> list[Object]:
 
 
 def _identity(endpoint: Object) -> str:
+    """What stays the same while an endpoint changes: its pod and its address."""
     target = endpoint.get("targetRef") or {}
     return f"{target.get('uid', '')} {endpoint['addresses'][0]}"
 
 
-def _dressed(present: Object, wanted: Group, endpoints: list[Object], template: SliceTemplate) -> Object:
-    meta = present["metadata"]
-    worn = {key: value for key, value in annotations_of(present).items() if key != TRIGGER_TIME}
-    if (
-        (present.get("endpoints") or []) == endpoints
-        and _in_order(present.get("ports")) == _in_order(wanted.ports)
-        and labels_of(present) == template.labels
-        and (template.annotations is None or worn == template.annotations)
-    ):
+def _with_content(present: Object, wanted: Group, endpoints: list[Object], template: SliceTemplate) -> Object:
+    """The slice with these endpoints, the group's ports and the template's metadata; itself if it has all that."""
+    own_annotations = {key: value for key, value in annotations_of(present).items() if key != TRIGGER_TIME}
+    annotations = own_annotations if template.annotations is None else dict(template.annotations)
+    has_content = (present.get("endpoints") or []) == endpoints and _fits(present, wanted)
+    has_metadata = labels_of(present) == template.labels and own_annotations == annotations
+    if has_content and has_metadata:
         return present
-    annotations = worn if template.annotations is None else dict(template.annotations)
-    metadata = {**meta, "labels": dict(template.labels), "annotations": annotations}
+    metadata = {**present["metadata"], "labels": dict(template.labels), "annotations": annotations}
     return {**present, "metadata": metadata, "endpoints": endpoints, "ports": wanted.ports}
 
 

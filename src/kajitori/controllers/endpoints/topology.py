@@ -5,7 +5,8 @@ Either all endpoints get hints or none does: where hints would overload a zone, 
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 from kajitori.api.meta import Object, annotations_of, condition_is, labels_of
 from kajitori.api.values.quantity import milli
@@ -16,6 +17,8 @@ from kajitori.api.well_known import (
     LABEL_ROLE_MASTER,
     LABEL_ZONE,
 )
+from kajitori.controllers.endpoints.service_pods import pod_of
+from kajitori.controllers.tally import Tally
 
 OVERLOAD_MAX = 0.2
 """The share by which an endpoint may be loaded above the average."""
@@ -27,6 +30,7 @@ class NoHints(Exception):
 
 
 def is_wanted(service: Object) -> bool:
+    """Whether the Service asks for these hints."""
     annotations = annotations_of(service)
     return annotations.get(ANNOTATION_TOPOLOGY_HINTS, annotations.get(ANNOTATION_TOPOLOGY_MODE)) in ("Auto", "auto")
 
@@ -40,34 +44,86 @@ def capacity_of(node: Object) -> tuple[str, int] | None:
     )
 
 
-def zone_capacities(nodes: Iterable[Object]) -> dict[str, int]:
-    """CPU by zone, in thousandths. Raises NoHints."""
+class Capacities(NamedTuple):
+    cpu_by_zone: Mapping[str, int]
+    """In thousandths."""
+    obstacle: str = ""
+    """The reason why the nodes allow no hints, if there is one."""
+
+
+def zone_capacities(nodes: Iterable[Object]) -> Capacities:
+    """The CPUs of the zones."""
     found: dict[str, int] = {}
     for zone, cpu in filter(None, map(capacity_of, nodes)):
         if not zone or not cpu:
-            raise NoHints("Insufficient Node information: allocatable CPU or zone not specified on one or more nodes")
+            why = "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes"
+            return Capacities({}, why)
         found[zone] = found.get(zone, 0) + cpu
-    if len(found) < 2:
-        raise NoHints("Nodes only ready in one zone")
-    return found
+    return Capacities(found, "Nodes only ready in one zone" if len(found) < 2 else "")
 
 
-def assign(endpoints: Sequence[Object], capacities: Mapping[str, int]) -> None:
-    """Give every ready endpoint the zone that it is to serve. Raises NoHints, and then changes no endpoint."""
-    ready = [endpoint for endpoint in endpoints if endpoint["conditions"]["ready"]]
-    shares = _shares(len(ready), capacities)
-    if any(not endpoint.get("zone") for endpoint in ready):
+class _Place(NamedTuple):
+    zone: str
+    is_ready: bool
+
+
+class ZoneHints:
+    """The hints for the endpoints of one Service. Each address type is distributed by itself."""
+
+    def __init__(self) -> None:
+        self._places: dict[str, Tally[str, _Place]] = {"IPv4": Tally(), "IPv6": Tally()}
+        self._lent: dict[str, dict[str, str]] = {}
+        """For each address type that has hints, the pods that serve another zone than their own, with that zone."""
+        self.changed: set[str] = set()
+        """The pods whose hints `balance` has changed. The caller clears it once the slices show them."""
+
+    def put(self, pod: str, endpoints: Mapping[str, Object]) -> None:
+        """Replace a pod's endpoints, which are by address type."""
+        for kind, places in self._places.items():
+            if entry := endpoints.get(kind):
+                places.put(pod, _Place(entry.get("zone", ""), entry["conditions"]["ready"]))
+            else:
+                places.drop(pod)
+
+    def balance(self, capacities: Capacities) -> dict[str, str]:
+        """Distribute the endpoints. Returns, for each address type that has any, the reason against hints, or ""."""
+        obstacles = {}
+        for kind, places in self._places.items():
+            if not places:
+                continue
+            before = self._lent.pop(kind, None)
+            try:
+                self._lent[kind] = _lend(places, capacities)
+                obstacles[kind] = ""
+            except NoHints as why:
+                obstacles[kind] = str(why)
+            after = self._lent.get(kind)
+            if before is not None and after is not None:
+                self.changed.update(pod for pod, _ in before.items() ^ after.items())
+            elif before != after:  # the hints are turned on or off
+                self.changed.update(places.select(lambda place: place.is_ready))
+        return obstacles
+
+    def applied_to(self, entry: Object, kind: str) -> Object:
+        """A copy of the endpoint with its hint, or without any. This takes precedence over `trafficDistribution`."""
+        hinted = {field: value for field, value in entry.items() if field != "hints"}
+        if kind in self._lent and entry["conditions"]["ready"]:
+            hinted["hints"] = {"forZones": [{"name": self._lent[kind].get(pod_of(entry), entry["zone"])}]}
+        return hinted
+
+
+def _lend(places: Tally[str, _Place], capacities: Capacities) -> dict[str, str]:
+    """The ready pods that are to serve another zone than their own, with that zone. Raises NoHints."""
+    if capacities.obstacle:
+        raise NoHints(capacities.obstacle)
+    by_zone = {place.zone: places.keys_in(place) for place in places.states() if place.is_ready}
+    present = {zone: len(pods) for zone, pods in by_zone.items()}
+    shares = _shares(sum(present.values()), capacities.cpu_by_zone)
+    if "" in present:
         raise NoHints("One or more endpoints do not have a zone specified")
-    present: dict[str, int] = {}
-    for endpoint in ready:
-        present[endpoint["zone"]] = present.get(endpoint["zone"], 0) + 1
     giving, receiving = _transfers(shares, present)
-    for endpoint in ready:
-        zone = endpoint["zone"]
-        if giving.get(zone) and receiving:
-            giving[zone] -= 1
-            zone = receiving.pop(0)
-        endpoint["hints"] = {"forZones": [{"name": zone}]}
+    lent = [pod for zone, count in giving.items() for pod in sorted(by_zone[zone])[:count]]
+    return dict(zip(sorted(lent), receiving, strict=False))
 
 
 def _shares(count: int, capacities: Mapping[str, int]) -> dict[str, float]:

@@ -1,33 +1,48 @@
 """Finds the moment of the change that caused a write of endpoints, so that the delay can be measured."""
 
-from collections.abc import Iterable
-
-from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, name_of
+from kajitori.api.meta import Object, condition_of, name_of
 
 ANNOTATION = "endpoints.kubernetes.io/last-change-trigger-time"
 
 
-class TriggerTimes:
-    """Remembers the state of each Service's pods at the last call."""
+class TriggerTime:
+    """The earliest change of readiness among a Service's pods since the last write."""
 
     def __init__(self) -> None:
-        self._seen: dict[ObjectKey, dict[str, str]] = {}
+        self._changed_at: dict[str, str] = {}
+        """The last transition of each pod's Ready condition."""
+        self._earliest = ""
 
-    def forget(self, service: ObjectKey) -> None:
-        self._seen.pop(service, None)
+    def put(self, pod: Object) -> None:
+        """Take note of a new or changed pod."""
+        changed_at = (condition_of(pod, "Ready") or {}).get("lastTransitionTime") or ""
+        if changed_at > self._changed_at.get(name_of(pod), ""):
+            self._earliest = min(self._earliest or changed_at, changed_at)
+        self._changed_at[name_of(pod)] = changed_at
 
-    def of(self, service: Object, pods: Iterable[Object]) -> str:
-        """The earliest change since the last call; empty when there was none with a time."""
-        key, created = key_of(service), service["metadata"].get("creationTimestamp") or ""
-        before = self._seen.get(key)
-        now = {name_of(pod): (condition_of(pod, "Ready") or {}).get("lastTransitionTime") or "" for pod in pods}
-        self._seen[key] = now
+    def drop(self, name: str) -> None:
+        """Forget a pod."""
+        self._changed_at.pop(name, None)
+
+    def take(self, service: Object, before: "TriggerTime | None") -> str:
+        """The time for the next write; empty if no change had one. For a new Service, it is its creation.
+
+        `before` is the Service's instance at its last reconcile. That is another one if the summary was built again.
+        """
+        earliest, self._earliest = self._earliest, ""
         if before is None:
-            return created
-        return min((time for name, time in now.items() if time > before.get(name, "")), default="")
+            return service["metadata"].get("creationTimestamp") or ""
+        if before is self:
+            return earliest
+        return min((at for name, at in self._changed_at.items() if at > before._changed_at.get(name, "")), default="")
 
 
-def stamp(metadata: Object, time: str) -> Object:
-    """Metadata with the annotation; without it when `time` is empty."""
-    annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if key != ANNOTATION}
-    return {**metadata, "annotations": annotations | ({ANNOTATION: time} if time else {})}
+def stamped(obj: Object, trigger_time: str) -> Object:
+    """The object with the annotation; without it when `trigger_time` is empty."""
+    metadata = dict(obj["metadata"])
+    annotations = {key: value for key, value in (metadata.pop("annotations", None) or {}).items() if key != ANNOTATION}
+    if trigger_time:
+        annotations[ANNOTATION] = trigger_time
+    if annotations:
+        metadata["annotations"] = annotations
+    return {**obj, "metadata": metadata}

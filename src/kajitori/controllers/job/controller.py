@@ -10,14 +10,14 @@ from kajitori.api.objects.pods import is_terminal
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures
 from kajitori.controllers.job.orphans import is_managed_elsewhere, release
-from kajitori.controllers.job.plan import is_finished, plan
+from kajitori.controllers.job.plan import NewPod, is_finished, plan
 from kajitori.controllers.job.pods import FINALIZER, make_pod
-from kajitori.controllers.label_matches import Selectors, selector_of
-from kajitori.controllers.ownership import adopters, claim
+from kajitori.controllers.job.summary import JobPods
+from kajitori.controllers.owned_pods import OwnedPods
 
 
 class JobController(Controller):
@@ -26,9 +26,8 @@ class JobController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.jobs = context.informer(JOB)
-        self.pods = context.index_by_controller(POD)
+        self.pods = OwnedPods(context, JOB, lambda _job: JobPods(), basis=lambda _job: None)
         self.events = context.recorder(self.name)
-        self._selectors = Selectors(self.jobs, selector_of)
         self._failures: dict[ObjectKey, tuple[str, Failures]] = {}
         """Each Job's uid and its failures for the backoff. After a restart they are derived from the remaining pods."""
 
@@ -36,7 +35,7 @@ class JobController(Controller):
         return (
             own(JOB),
             owned(POD, "Job"),
-            mapped(POD, lambda pod: adopters(self._selectors, pod), only=ORPHANS),
+            self.pods.orphans(),
         )
 
     def requeue_all(self) -> None:
@@ -48,8 +47,9 @@ class JobController(Controller):
         if job is None or is_managed_elsewhere(job) or is_finished(job) or is_deleting(job):
             # Such a Job counts and adopts no more pods; `orphans` releases those that it still has.
             self._failures.pop(key, None)
+            self.pods.forget(key)
             return None
-        pods = await claim(self.context, JOB, job, selector_of(job), POD, finalizer=FINALIZER)
+        pods = await self.pods.claim(job, finalizer=FINALIZER)
         uid, past = self._failures.get(key, ("", None))
         try:
             todo = plan(job, pods, self.clock.now(), past if uid == uid_of(job) else None)
@@ -69,24 +69,26 @@ class JobController(Controller):
                 *(self._delete(job, pod) for pod in todo.delete),
             ]
         )
-        _, failed = await in_growing_batches(len(todo.create), lambda i: self._create(job, *todo.create[i]))
-        if error or failed:
+        _, create_error = await in_growing_batches(len(todo.create), lambda i: self._create(job, todo.create[i]))
+        error = error or create_error
+        if error is not None:
             if only_creates:
                 await self._write(key, job, todo.status, todo.failures)
-            raise error or failed or AssertionError
+            raise error
         if todo.create or todo.drop:
             # The numbers of active pods change with these writes.
             return 0.0
         return todo.again_s
 
     async def _write(self, key: ObjectKey, job: Object, status: Object, failures: Failures) -> Object:
+        """Write the status, and then remember the failures that it counts. Returns the new Job."""
         job = await self.writes.update_status(JOB, job, status)
         self._failures[key] = (uid_of(job), failures)
         return job
 
-    async def _create(self, job: Object, index: int | None, predecessor: Object | None) -> None:
+    async def _create(self, job: Object, new: NewPod) -> None:
         try:
-            pod = await self.writes.create(POD, make_pod(job, index, predecessor))
+            pod = await self.writes.create(POD, make_pod(job, new.completion_index, new.predecessor))
         except Exception as error:
             if not is_namespace_terminating(error):
                 self.events.event(job, "Warning", "FailedCreate", f"Error creating: {error}")
@@ -94,6 +96,7 @@ class JobController(Controller):
         self.events.event(job, "Normal", "SuccessfulCreate", f"Created pod: {name_of(pod)}")
 
     async def _drop(self, job: Object, pod: Object) -> None:
+        """Delete a pod without counting it as failed: it loses its finalizer first."""
         try:
             await release(self.writes, pod)
         except Conflict:
@@ -137,6 +140,7 @@ class TtlAfterFinishedController(Controller):
 
 
 def expires_at_s(job: Object) -> float | None:
+    """When the Job is to be deleted; None if it has not finished, or has no time to live."""
     ttl_s = job["spec"].get("ttlSecondsAfterFinished")
     if ttl_s is None or not is_finished(job):
         return None

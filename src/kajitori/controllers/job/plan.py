@@ -3,12 +3,11 @@
 The steps in order: find pods that have ended, decide failure or success, adjust the running pods, count.
 """
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import filterfalse, islice
+from typing import NamedTuple
 
-from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
-from kajitori.api.objects.pods import is_active, is_ready, is_terminal
+from kajitori.api.meta import Object, condition_is, condition_of, name_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures, wait_s
@@ -20,9 +19,9 @@ from kajitori.controllers.job.pods import (
     is_indexed,
     parallelism_of,
     replaces_failed_only,
-    restarts,
 )
 from kajitori.controllers.job.policies import early_success
+from kajitori.controllers.job.summary import JobPods
 from kajitori.controllers.job.tracking import Count, observe, track
 from kajitori.controllers.pods import by_progress
 from kajitori.upstream.features import enabled
@@ -31,13 +30,18 @@ WRITES_PER_ROUND_MAX = 500
 COMPLETED = "Reached expected number of succeeded pods"
 
 
+class NewPod(NamedTuple):
+    completion_index: int | None
+    predecessor: Object | None
+    """The failed pod that the new one replaces."""
+
+
 @dataclass(slots=True)
 class Plan:
     """`release`: pods that lose the finalizer; `drop`: those that lose it and are deleted uncounted; `delete`."""
 
     status: Object
-    create: list[tuple[int | None, Object | None]] = field(default_factory=list)
-    """Pairs of an index and the failed pod that the new one replaces."""
+    create: list[NewPod] = field(default_factory=list)
     delete: list[Object] = field(default_factory=list)
     drop: list[Object] = field(default_factory=list)
     release: list[Object] = field(default_factory=list)
@@ -56,51 +60,50 @@ class End:
     message: str
 
 
-def plan(job: Object, pods: Sequence[Object], now_s: float, past: Failures | None = None) -> Plan:
-    """Plan for a Job that has neither finished nor is being deleted."""
+def plan(job: Object, pods: JobPods, now_s: float, past: Failures | None = None) -> Plan:
+    """The next step of a Job that has neither finished nor is being deleted."""
     status = dict(job.get("status") or {})
     result = Plan(status)
     if not job["spec"].get("suspend"):
         status.setdefault("startTime", timestamp(now_s))
     count = observe(job, pods, past)
     result.failures = count.failures
-    active = [pod for pod in pods if is_active(pod)]
-    terminating = [pod for pod in pods if is_deleting(pod) and not is_terminal(pod)]
     end = _end(job, status, count, pods, now_s)
     if end is None:
-        _run(job, active, terminating, count, now_s, result)
-        if _is_complete(job, count, len(active) + len(result.create) - len(result.drop)):
+        _run(job, pods, count, now_s, result)
+        if _is_complete(job, count, len(pods.active) + len(result.create) - len(result.drop)):
             end = End(False, "CompletionsReached", COMPLETED)
         else:
             _note_suspension(job, status, now_s, result)
-    dropped = {id(pod) for pod in result.drop}
-    tracked = track(
-        job,
-        [pod for pod in pods if id(pod) not in dropped],
-        status,
-        count,
-        ending=end is not None,
-        failing=end is not None and end.fails,
-    )
-    released = {id(pod) for pod in tracked.release}
-    result.release = tracked.release
-    _fill_counters(job, status, active, terminating, count)
-    if end is not None:
-        result.drop += [pod for pod in active if id(pod) in released]
-        result.delete = [pod for pod in active if id(pod) not in released | dropped]
-        stopped = {id(pod) for pod in active}
-        result.release = [pod for pod in tracked.release if id(pod) not in stopped]
-        settled = tracked.complete and not active and not terminating and not status["uncountedTerminatedPods"]
-        _finish(job, status, end, settled=settled, now_s=now_s, result=result)
+    if end is None:
+        result.release = track(job, list(pods.unreleased.values()), status, count, ending=False, failing=False).release
+    else:
+        is_settled = _stop(job, pods, count, end, result)
+        _finish(job, status, end, settled=is_settled, now_s=now_s, result=result)
+    _fill_counters(job, status, pods, count)
     _wait_for_deadline(job, status, now_s, result)
     return result
 
 
+def _stop(job: Object, pods: JobPods, count: Count, end: End, result: Plan) -> bool:
+    """Count the pods of a Job that ends, and delete those that still run. Returns whether nothing is left to do."""
+    dropped = set(map(name_of, result.drop))
+    running = [pod for name, pod in pods.active.items() if name not in dropped]
+    tracked = track(job, [*pods.unreleased.values(), *running], result.status, count, ending=True, failing=end.fails)
+    released = set(map(name_of, tracked.release))
+    result.drop += [pod for pod in running if name_of(pod) in released]
+    result.delete = [pod for pod in running if name_of(pod) not in released]
+    result.release = [pod for pod in tracked.release if name_of(pod) not in pods.active]
+    is_counted = tracked.complete and not result.status["uncountedTerminatedPods"]
+    return is_counted and not pods.active and not pods.terminating
+
+
 def is_finished(job: Object) -> bool:
+    """Whether the Job has its final condition."""
     return condition_is(job, "Complete") or condition_is(job, "Failed")
 
 
-def _end(job: Object, status: Object, count: Count, pods: Sequence[Object], now_s: float) -> End | None:
+def _end(job: Object, status: Object, count: Count, pods: JobPods, now_s: float) -> End | None:
     """The Job's end; None while it is undecided. An end that has been written down does not change."""
     for kind, fails in (("SuccessCriteriaMet", False), ("FailureTarget", True)):
         decided = condition_of({"status": status}, kind)
@@ -113,13 +116,13 @@ def _end(job: Object, status: Object, count: Count, pods: Sequence[Object], now_
     return End(False, "SuccessPolicy", early) if early else None
 
 
-def _failure(job: Object, status: Object, count: Count, pods: Sequence[Object], now_s: float) -> tuple[str, str] | None:
+def _failure(job: Object, status: Object, count: Count, pods: JobPods, now_s: float) -> tuple[str, str] | None:
     """Reason and message of a failure; None while the Job has not failed."""
     spec = job["spec"]
     if count.fatal:
         return "PodFailurePolicy", count.fatal
     limit = spec.get("backoffLimit", 6)
-    restarted = restarts(pods) if spec["template"]["spec"].get("restartPolicy") == "OnFailure" else 0
+    restarted = pods.restarts if spec["template"]["spec"].get("restartPolicy") == "OnFailure" else 0
     if count.failed > limit or (restarted > 0 and restarted >= limit):
         return "BackoffLimitExceeded", "Job has reached the specified backoff limit"
     deadline, start = spec.get("activeDeadlineSeconds"), status.get("startTime")
@@ -139,23 +142,22 @@ def _is_complete(job: Object, count: Count, running: int) -> bool:
     return running == 0 and (count.succeeded > 0 if completions is None else count.succeeded >= completions)
 
 
-def _run(
-    job: Object, active: list[Object], terminating: list[Object], count: Count, now_s: float, result: Plan
-) -> None:
+def _run(job: Object, pods: JobPods, count: Count, now_s: float, result: Plan) -> None:
     """Either delete surplus pods or create missing ones, never both in one round."""
     if job["spec"].get("suspend"):
-        result.drop = active
+        result.drop = list(pods.active.values())
         return
+    active = len(pods.active)
     completions, parallelism = completions_of(job), parallelism_of(job)
     if completions is None:
-        wanted = len(active) if count.succeeded else parallelism
+        wanted = active if count.succeeded else parallelism
     else:
         wanted = max(0, min(parallelism, completions - count.succeeded))
-    result.drop = _surplus(job, active, count, len(active) - wanted)[:WRITES_PER_ROUND_MAX]
+    result.drop = _surplus(job, pods, count, active - wanted)[:WRITES_PER_ROUND_MAX]
     if result.drop:
         return
-    held_back = terminating if replaces_failed_only(job) else []
-    missing = min(wanted - len(active) - len(held_back), WRITES_PER_ROUND_MAX)
+    held_back = pods.terminating.values() if replaces_failed_only(job) else ()
+    missing = min(wanted - active - len(held_back), WRITES_PER_ROUND_MAX)
     if missing <= 0:
         return
     per_index = job["spec"].get("backoffLimitPerIndex") is not None
@@ -163,14 +165,16 @@ def _run(
     if wait > 0:
         result.again_s = wait
     elif is_indexed(job):
-        _create_indexes(job, [*active, *held_back], count, missing, now_s, result)
+        _create_indexes(job, {*pods.active_indexes, *map(index_of, held_back)}, count, missing, now_s, result)
     else:
-        result.create = [(None, None)] * missing
+        result.create = [NewPod(completion_index=None, predecessor=None)] * missing
 
 
-def _surplus(job: Object, active: list[Object], count: Count, least: int) -> list[Object]:
+def _surplus(job: Object, pods: JobPods, count: Count, least: int) -> list[Object]:
     """Pods to remove: first those whose index is taken, done or unwanted, then those with the least progress."""
-    left = by_progress(active)
+    if least <= 0 and not _has_needless_index(job, pods, count):
+        return []
+    left = by_progress(pods.active.values())
     gone: list[Object] = []
     if is_indexed(job):
         settled, total = count.done | count.failed_indexes, completions_of(job) or 0
@@ -185,11 +189,24 @@ def _surplus(job: Object, active: list[Object], count: Count, least: int) -> lis
     return gone + left[: max(0, least - len(gone))]
 
 
-def _create_indexes(job: Object, present: list[Object], count: Count, missing: int, now_s: float, result: Plan) -> None:
+def _has_needless_index(job: Object, pods: JobPods, count: Count) -> bool:
+    """Whether an active pod of an Indexed Job has no index, or one that is taken, done or unwanted."""
+    if not is_indexed(job):
+        return False
+    running = {index for index in pods.active_indexes if index is not None}
+    is_missing_or_taken = len(running) < len(pods.active)
+    is_unwanted = max(running, default=-1) >= (completions_of(job) or 0)
+    is_settled = not running.isdisjoint(count.done) or not running.isdisjoint(count.failed_indexes)
+    return is_missing_or_taken or is_unwanted or is_settled
+
+
+def _create_indexes(
+    job: Object, present: set[int | None], count: Count, missing: int, now_s: float, result: Plan
+) -> None:
     """Create pods for the lowest free indexes; the back-off of a failed index delays only that index."""
-    taken = {index_of(pod) for pod in present} | count.done | count.failed_indexes
+    taken = present | count.done | count.failed_indexes
     waits = []
-    for index in islice((i for i in range(completions_of(job) or 0) if i not in taken), missing):
+    for index in islice(filterfalse(taken.__contains__, range(completions_of(job) or 0)), missing):
         predecessor = count.held.get(index)
         wait = 0.0
         if predecessor is not None:
@@ -197,7 +214,7 @@ def _create_indexes(job: Object, present: list[Object], count: Count, missing: i
         if wait > 0:
             waits.append(wait)
         else:
-            result.create.append((index, predecessor))
+            result.create.append(NewPod(index, predecessor))
     result.again_s = min(waits, default=None)
 
 
@@ -216,10 +233,11 @@ def _note_suspension(job: Object, status: Object, now_s: float, result: Plan) ->
         status["startTime"] = timestamp(now_s)
 
 
-def _fill_counters(job: Object, status: Object, active: list[Object], terminating: list[Object], count: Count) -> None:
-    status["active"] = len(active)
-    status["ready"] = sum(is_ready(pod) for pod in active)
-    status["terminating"] = len(terminating)
+def _fill_counters(job: Object, status: Object, pods: JobPods, count: Count) -> None:
+    """Put the numbers of pods and the indexes into the status, without those that the server omits when empty."""
+    status["active"] = len(pods.active)
+    status["ready"] = pods.ready
+    status["terminating"] = len(pods.terminating)
     if is_indexed(job):
         status["completedIndexes"] = indexes.show(count.done)
         if job["spec"].get("backoffLimitPerIndex") is not None:
@@ -247,6 +265,7 @@ def _finish(job: Object, status: Object, end: End, *, settled: bool, now_s: floa
 
 
 def _wait_for_deadline(job: Object, status: Object, now_s: float, result: Plan) -> None:
+    """Have the Job reconciled again when `activeDeadlineSeconds` have passed."""
     deadline, start = job["spec"].get("activeDeadlineSeconds"), status.get("startTime")
     if deadline is None or not start or job["spec"].get("suspend") or condition_is({"status": status}, "FailureTarget"):
         return
@@ -255,6 +274,7 @@ def _wait_for_deadline(job: Object, status: Object, now_s: float, result: Plan) 
 
 
 def _set(status: Object, kind: str, value: str, reason: str, message: str, now_s: float) -> None:
+    """Set a condition in the status. One that says the same already keeps its times."""
     now = timestamp(now_s)
     fresh = {
         "type": kind,

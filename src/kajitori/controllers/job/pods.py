@@ -1,7 +1,5 @@
 """Creates a Job's pods, and reads a pod's index, its end and its failures. Pure."""
 
-from collections.abc import Iterable
-
 from kajitori.api.meta import Object, annotations_of, condition_of, is_deleting, name_of
 from kajitori.api.objects.pods import is_sidecar, is_terminal, phase
 from kajitori.api.times import parse_timestamp
@@ -123,13 +121,10 @@ def _ends(pod: Object) -> list[str | None]:
     return [((c.get("state") or {}).get("terminated") or {}).get("finishedAt") for c in lasting]
 
 
-def restarts(pods: Iterable[Object]) -> int:
-    """The sum of restarts of all containers in pods that have not ended, including pods that are still initialising."""
-    total = 0
-    for pod in pods:
-        if is_terminal(pod):
-            continue
-        status = pod.get("status") or {}
-        for container in [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]:
-            total += container.get("restartCount", 0)
-    return total
+def restarts_of(pod: Object) -> int:
+    """The restarts of all containers of a pod, including its init containers; 0 once the pod has ended."""
+    if is_terminal(pod):
+        return 0
+    status = pod.get("status") or {}
+    containers = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+    return sum(container.get("restartCount", 0) for container in containers)

@@ -24,7 +24,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, uid_of
-from kajitori.api.objects.pods import is_active, phase
+from kajitori.api.objects.pods import phase
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures
 from kajitori.controllers.job.pods import (
@@ -38,6 +38,7 @@ from kajitori.controllers.job.pods import (
     is_tracked,
 )
 from kajitori.controllers.job.policies import FAIL_INDEX, FAIL_JOB, IGNORE, match_failure_policy
+from kajitori.controllers.job.summary import JobPods
 
 UNCOUNTED_MAX = 500
 """Pods counted in one round, which bounds the size of the status; the others wait for the next round."""
@@ -58,18 +59,18 @@ class Count:
     """The message of a pod failure policy that ends the Job."""
 
 
-def observe(job: Object, pods: Sequence[Object], past: Failures | None) -> Count:
+def observe(job: Object, pods: JobPods, past: Failures | None) -> Count:
     """Count the pods. `past` are the failures of earlier rounds; if None, they are derived from the pods."""
     status = job.get("status") or {}
     uncounted = status.get("uncountedTerminatedPods") or {}
     recorded = {uid for outcome in ("succeeded", "failed") for uid in uncounted.get(outcome) or ()}
-    countable = [pod for pod in pods if is_tracked(pod) and has_valid_index(job, pod)]
+    countable = [pod for pod in pods.unreleased.values() if has_valid_index(job, pod)]
     unrecorded = [pod for pod in countable if uid_of(pod) not in recorded]
     succeeded = [pod for pod in unrecorded if phase(pod) == "Succeeded"]
     failed = [pod for pod in unrecorded if phase(pod) != "Succeeded" and has_failed(job, pod)]
     if past is None:
         known = {uid_of(pod) for pod in unrecorded}
-        before = [pod for pod in pods if uid_of(pod) not in known]
+        before = [pod for pod in pods.all.values() if uid_of(pod) not in known]
         past = Failures().after(
             [pod for pod in before if phase(pod) == "Succeeded"], [pod for pod in before if phase(pod) == "Failed"]
         )
@@ -113,7 +114,8 @@ def _indexes(job: Object, countable: Sequence[Object]) -> tuple[frozenset[int], 
 
 
 def _fails_index(job: Object, pod: Object) -> bool:
-    if phase(pod) == "Succeeded" or not has_failed(job, pod):
+    """Whether the pod's failure is final for its index."""
+    if not has_failed(job, pod):
         return False
     action = match_failure_policy(job, pod).action
     return action == FAIL_INDEX or (
@@ -121,16 +123,14 @@ def _fails_index(job: Object, pod: Object) -> bool:
     )
 
 
-def _held(
-    job: Object, pods: Sequence[Object], countable: Sequence[Object], finished_indexes: frozenset[int]
-) -> dict[int, Object]:
+def _held(job: Object, pods: JobPods, countable: Sequence[Object], finished: frozenset[int]) -> dict[int, Object]:
+    """The last failed pod of each index that is not `finished`, and has no successor yet."""
     if job["spec"].get("backoffLimitPerIndex") is None:
         return {}
-    replaced = finished_indexes | {index for pod in pods if is_active(pod) and (index := index_of(pod)) is not None}
     held: dict[int, Object] = {}
     for pod in countable:
         index = index_of(pod)
-        if index is None or index in replaced or phase(pod) == "Succeeded" or not has_failed(job, pod):
+        if index is None or index in finished or index in pods.active_indexes or not has_failed(job, pod):
             continue
         if index not in held or _generation(held[index]) <= _generation(pod):
             held[index] = pod
@@ -169,7 +169,8 @@ def track(job: Object, pods: Sequence[Object], status: Object, count: Count, *, 
         uid, failed = uid_of(pod), has_failed(job, pod)
         if uid not in with_finalizer:
             continue
-        if not ending and phase(pod) != "Succeeded" and (not failed or uid in kept):
+        is_due = ending or phase(pod) == "Succeeded" or (failed and uid not in kept)
+        if not is_due:
             continue
         outcome = _outcome(job, pod, failed=failed or failing) if uid not in recorded else ""
         if len(release) >= UNCOUNTED_MAX:

@@ -5,18 +5,18 @@ from collections.abc import Iterable, Sequence
 from kajitori.api.errors import AlreadyExists, Conflict
 from kajitori.api.kinds.apps import CONTROLLER_REVISION, STATEFUL_SET
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of
 from kajitori.api.objects.pods import phase
-from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
+from kajitori.client.interface import WatchEventType
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.history import REVISION_HASH_LABEL, History, template_of
-from kajitori.controllers.label_matches import Selectors, selector_of
-from kajitori.controllers.ownership import adopters, claim
-from kajitori.controllers.pods import next_available_s
+from kajitori.controllers.label_matches import selector_of
+from kajitori.controllers.owned_pods import OwnedPods
 from kajitori.controllers.statefulset import identity
-from kajitori.controllers.statefulset.plan import Action, Create, Delete, Plan, Revisions, plan, status_of
+from kajitori.controllers.statefulset.members import Members
+from kajitori.controllers.statefulset.plan import Action, Create, Delete, Revisions, plan, status_of
 
 
 class StatefulSetController(Controller):
@@ -25,72 +25,73 @@ class StatefulSetController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.sets = context.informer(STATEFUL_SET)
-        self.pods = context.index_by_controller(POD)
+        self.pods = OwnedPods(context, STATEFUL_SET, Members, lambda each: each["spec"], accepts=_has_ordinal)
         self.claims = context.informer(PERSISTENT_VOLUME_CLAIM)
         self.history = History(context, STATEFUL_SET, REVISION_HASH_LABEL, keeps_strays=True)
         self.events = context.recorder(self.name)
-        self._selectors = Selectors(self.sets, selector_of)
 
     def sources(self) -> Iterable[Source]:
         return (
             own(STATEFUL_SET),
             owned(POD, "StatefulSet"),
             owned(CONTROLLER_REVISION, "StatefulSet"),
-            mapped(POD, lambda pod: adopters(self._selectors, pod), only=ORPHANS),
+            self.pods.orphans(),
             # A pod whose claim was being deleted can be created once that claim is gone.
             mapped(PERSISTENT_VOLUME_CLAIM, self._claiming, changed=lambda new, old: False),
         )
 
-    def _claiming(self, claim_: Object) -> list[ObjectKey]:
-        sets = map(self.sets.get, self._selectors.matching(claim_))
+    def attach(self) -> None:
+        super().attach()
+        self.claims.subscribe(self._on_claim, existing=False)
+
+    def _on_claim(self, _change: WatchEventType, claim: Object, _old: Object | None) -> None:
+        """Have the next reconcile check the claims of the pod that this one belongs to."""
+        for name in identity.possible_pod_names(claim):
+            if pod := self.context.get(POD, ObjectKey(namespace_of(claim), name)):
+                self.pods.note(pod)
+
+    def _claiming(self, claim: Object) -> list[ObjectKey]:
+        """The sets that may have created the claim."""
+        sets = map(self.sets.get, self.pods.selectors.matching(claim))
         return [key_of(each) for each in sets if each and identity.claim_templates(each)]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         statefulset = self.sets.get(key)
         if statefulset is None:
             return None
-        pods, now_s = await self._claimed(statefulset), self.clock.now()
+        members = await self.pods.claim(statefulset)
         if is_deleting(statefulset):
-            await self._show(statefulset, pods, now_s)
+            await self._update_status_while_deleting(statefulset, members)
             return None
         update, collisions = await self.history.current(statefulset, selector_of(statefulset))
         past = {name_of(r): r for r in self.history.of(statefulset)} | {name_of(update): update}
         current = (statefulset.get("status") or {}).get("currentRevision") or ""
         revisions = Revisions(current if current in past else name_of(update), name_of(update))
-        todo = plan(statefulset, pods, revisions, now_s)
-        await self._settle_claims(statefulset, pods, todo)
-        error = await self._carry_out(statefulset, todo.actions, past)
-        left = await self._claimed(statefulset)
-        status = status_of(statefulset, left, revisions, collisions, now_s)
+        actions = plan(statefulset, members, revisions)
+        # The claims come first: once a surplus pod is gone, it cannot become the owner that takes its claims along.
+        await self._check_changed_pods(statefulset, members)
+        error = await self._carry_out(statefulset, actions, past)
+        members = self.pods.of(statefulset)
+        available_in_s = self.pods.next_available_s(key)
+        status = status_of(statefulset, members, revisions, collisions)
         await self.writes.update_status(STATEFUL_SET, statefulset, status)
         if error is not None:
             raise error
-        used = {labels_of(p).get(LABEL_CONTROLLER_REVISION_HASH, "") for p in left}
-        await self.history.truncate(
-            statefulset, {revisions.current, revisions.update, status["currentRevision"], *used}
-        )
-        return next_available_s(left, statefulset["spec"].get("minReadySeconds") or 0, now_s)
+        used = {pod.revision or "" for pod in members.states.states()}
+        await self.history.truncate(statefulset, {revisions.current, revisions.update, *used})
+        return available_in_s
 
-    async def _show(self, statefulset: Object, pods: Sequence[Object], now_s: float) -> None:
+    async def _update_status_while_deleting(self, statefulset: Object, members: Members) -> None:
         """Update the status of a set that is being deleted; its revisions may be gone already."""
         status = statefulset.get("status") or {}
         revisions = Revisions(status.get("currentRevision") or "", status.get("updateRevision") or "")
-        counted = status_of(statefulset, pods, revisions, status.get("collisionCount"), now_s)
+        counted = status_of(statefulset, members, revisions, status.get("collisionCount"))
         await self.writes.update_status(STATEFUL_SET, statefulset, counted)
-
-    async def _claimed(self, statefulset: Object) -> list[Object]:
-        return await claim(
-            self.context,
-            STATEFUL_SET,
-            statefulset,
-            selector_of(statefulset),
-            POD,
-            accepts=lambda pod: identity.ordinal_of(statefulset, pod) is not None,
-        )
 
     async def _carry_out(
         self, statefulset: Object, actions: Sequence[Action], past: dict[str, Object]
     ) -> Exception | None:
+        """Create and delete the pods. `past` has the revisions by name. Returns the first error."""
         creations = [action for action in actions if isinstance(action, Create)]
         deletions = [action for action in actions if isinstance(action, Delete)]
         _, failed = await in_growing_batches(
@@ -114,6 +115,7 @@ class StatefulSetController(Controller):
         self.events.event(statefulset, "Normal", "SuccessfulCreate", message)
 
     async def _ensure_claims(self, statefulset: Object, ordinal: int) -> None:
+        """Create the claims for a new pod. Raises Conflict while one of an earlier pod is still being deleted."""
         for wanted in identity.make_claims(statefulset, ordinal):
             present = self.claims.get(key_of(wanted))
             if present is None:
@@ -147,30 +149,46 @@ class StatefulSetController(Controller):
         message = f"Delete Pod {name_of(pod)} in StatefulSet {owner} successful"
         self.events.event(statefulset, "Normal", "SuccessfulDelete", message)
 
-    async def _settle_claims(self, statefulset: Object, pods: Iterable[Object], todo: Plan) -> None:
-        """Give adopted pods their labels, and claims the owners that the retention policy requires."""
-        condemned = {name_of(pod) for pod in todo.condemned}
-        for pod in pods:
-            ordinal = identity.ordinal_of(statefulset, pod)
-            if ordinal is None:
-                continue
-            patch = identity.identity_patch(statefulset, pod, ordinal)
-            is_updated = patch is not None and not is_deleting(pod)
-            if patch is not None and is_updated:
-                await self.writes.patch(POD, pod, patch)
-            for wanted in identity.make_claims(statefulset, ordinal):
-                present = self.claims.get(key_of(wanted))
-                if present is None:
-                    if phase(pod) == "Pending" and not is_deleting(pod):
-                        # Someone deleted the claim, and without it the pod could never start.
-                        await self._create_claim(statefulset, ordinal, wanted)
-                    continue
-                owners = identity.claim_owners(statefulset, present, pod, condemned=name_of(pod) in condemned)
-                if owners != list(present["metadata"].get("ownerReferences") or ()):
-                    version = present["metadata"]["resourceVersion"]
-                    metadata = {"resourceVersion": version, "ownerReferences": owners or None}
-                    await self.writes.patch(PERSISTENT_VOLUME_CLAIM, present, {"metadata": metadata})
-                    is_updated = True
-            if is_updated and name_of(pod) not in condemned:
+    async def _check_changed_pods(self, statefulset: Object, members: Members) -> None:
+        """Correct the labels and claims of the pods that have changed, or whose claims have."""
+        for ordinal in sorted(members.unchecked):
+            pod, is_condemned = members.pods[ordinal], ordinal not in members.wanted
+            is_relabeled = await self._label(statefulset, pod, ordinal)
+            has_new_owners = await self._settle_claims(statefulset, pod, ordinal, is_condemned=is_condemned)
+            if (is_relabeled or has_new_owners) and not is_condemned:
                 message = f"Update Pod {name_of(pod)} in StatefulSet {name_of(statefulset)} successful"
                 self.events.event(statefulset, "Normal", "SuccessfulUpdate", message)
+            # Only now, so that the pod is checked again after an error.
+            members.unchecked.discard(ordinal)
+
+    async def _label(self, statefulset: Object, pod: Object, ordinal: int) -> bool:
+        """Give an adopted pod the labels of its ordinal. Returns whether it lacked them."""
+        patch = identity.identity_patch(statefulset, pod, ordinal)
+        if patch is None or is_deleting(pod):
+            return False
+        await self.writes.patch(POD, pod, patch)
+        return True
+
+    async def _settle_claims(self, statefulset: Object, pod: Object, ordinal: int, *, is_condemned: bool) -> bool:
+        """Give a pod's claims the owners that the retention policy requires. Returns whether any had others."""
+        has_new_owners = False
+        for wanted in identity.make_claims(statefulset, ordinal):
+            present = self.claims.get(key_of(wanted))
+            if present is None:
+                if phase(pod) == "Pending" and not is_deleting(pod):
+                    # Someone deleted the claim, and without it the pod could never start.
+                    await self._create_claim(statefulset, ordinal, wanted)
+                continue
+            owners = identity.claim_owners(statefulset, present, pod, condemned=is_condemned)
+            if owners != list(present["metadata"].get("ownerReferences") or ()):
+                metadata = {
+                    "resourceVersion": present["metadata"]["resourceVersion"],
+                    "ownerReferences": owners or None,
+                }
+                await self.writes.patch(PERSISTENT_VOLUME_CLAIM, present, {"metadata": metadata})
+                has_new_owners = True
+        return has_new_owners
+
+
+def _has_ordinal(statefulset: Object, pod: Object) -> bool:
+    return identity.ordinal_of(statefulset, pod) is not None

@@ -14,8 +14,19 @@ _NAME = re.compile(r"(.*)-(0|[1-9][0-9]*)")
 
 def ordinal_of(statefulset: Object, pod: Object) -> int | None:
     """The pod's ordinal; None if its name is not one of the set's."""
-    match = _NAME.fullmatch(name_of(pod))
-    return int(match[2]) if match and match[1] == name_of(statefulset) else None
+    return ordinal_in(name_of(statefulset), name_of(pod))
+
+
+def ordinal_in(set_name: str, name: str) -> int | None:
+    """The ordinal in the name of a pod; None if the name is not one of that set's."""
+    match = _NAME.fullmatch(name)
+    return int(match[2]) if match and match[1] == set_name else None
+
+
+def possible_pod_names(claim: Object) -> list[str]:
+    """The names of all pods whose claim this could be. A claim is named TEMPLATE-POD, and both may have hyphens."""
+    parts = name_of(claim).split("-")
+    return ["-".join(parts[start:]) for start in range(1, len(parts) - 1)]
 
 
 def first_ordinal(statefulset: Object) -> int:

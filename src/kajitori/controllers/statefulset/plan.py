@@ -5,15 +5,14 @@ OrderedReady does one thing at a time and waits for each pod to be ready before 
 that an update replaces no more than `maxUnavailable` pods at a time.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable
+from dataclasses import dataclass
+from itertools import filterfalse, islice
 
-from kajitori.api.meta import Object, is_deleting, labels_of
-from kajitori.api.objects.pods import is_ready, is_terminal, phase
-from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
-from kajitori.controllers.pods import is_available
+from kajitori.api.meta import Object, is_deleting
 from kajitori.controllers.replicas import replicas_of, resolve
-from kajitori.controllers.statefulset.identity import first_ordinal, ordinal_of
+from kajitori.controllers.statefulset.identity import first_ordinal
+from kajitori.controllers.statefulset.members import Members, State
 from kajitori.upstream.features import enabled
 
 
@@ -31,12 +30,6 @@ class Delete:
 Action = Create | Delete
 
 
-@dataclass(slots=True)
-class Plan:
-    actions: list[Action] = field(default_factory=list)
-    condemned: list[Object] = field(default_factory=list)
-
-
 @dataclass(frozen=True, slots=True)
 class Revisions:
     current: str
@@ -44,6 +37,7 @@ class Revisions:
 
 
 def is_ordered(statefulset: Object) -> bool:
+    """Whether each pod waits until the one before it is healthy."""
     return bool(statefulset["spec"].get("podManagementPolicy", "OrderedReady") == "OrderedReady")
 
 
@@ -52,66 +46,58 @@ def _strategy(statefulset: Object) -> str:
 
 
 def partition_of(statefulset: Object) -> int:
+    """The number of pods, from the first, that an update leaves alone."""
     rolling = (statefulset["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
     return int(rolling.get("partition") or 0)
 
 
 def max_unavailable(statefulset: Object) -> int:
+    """The number of pods that an update replaces at a time."""
     rolling = (statefulset["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
     limit = rolling.get("maxUnavailable", 1) if enabled("MaxUnavailableStatefulSet") else 1
     return max(1, resolve(limit, replicas_of(statefulset), up=False))
 
 
-def plan(statefulset: Object, pods: Sequence[Object], revisions: Revisions, now_s: float) -> Plan:
-    result = Plan()
+def plan(statefulset: Object, members: Members, revisions: Revisions) -> list[Action]:
+    """The next creations and deletions. Missing pods come first, then surplus ones, and the update is last."""
     if is_deleting(statefulset):
-        return result
-    places, result.condemned = _place(statefulset, pods)
-    if (
-        _fill(statefulset, places, revisions, now_s, result)
-        and _scale_down(statefulset, [p for p in places.values() if p], now_s, result)
-        and _strategy(statefulset) == "RollingUpdate"
-    ):
-        _update(statefulset, places, revisions, now_s, result)
-    return result
-
-
-def _place(statefulset: Object, pods: Sequence[Object]) -> tuple[dict[int, Object | None], list[Object]]:
-    """Pods by ordinal, None for a missing one; and the pods beyond the wanted range, the highest ordinal first."""
-    start = first_ordinal(statefulset)
-    places: dict[int, Object | None] = dict.fromkeys(range(start, start + replicas_of(statefulset)))
-    condemned: list[tuple[int, Object]] = []
-    for pod in pods:
-        ordinal = ordinal_of(statefulset, pod)
-        if ordinal is None:
-            continue
-        if ordinal in places:
-            places[ordinal] = pod
-        else:
-            condemned.append((ordinal, pod))
-    return places, [pod for _, pod in sorted(condemned, key=lambda entry: -entry[0])]
-
-
-def _is_healthy(statefulset: Object, pod: Object, now_s: float) -> bool:
-    min_ready_s = statefulset["spec"].get("minReadySeconds") or 0
-    return phase(pod) == "Running" and not is_deleting(pod) and is_ready(pod) and is_available(pod, min_ready_s, now_s)
-
-
-def _fill(
-    statefulset: Object, places: dict[int, Object | None], revisions: Revisions, now_s: float, result: Plan
-) -> bool:
-    """Create missing pods and replace ended ones. False when later steps must wait because of the order."""
+        return []
     ordered = is_ordered(statefulset)
-    for ordinal, pod in places.items():
-        if pod is None:
-            result.actions.append(Create(ordinal, _revision_for(statefulset, ordinal, revisions)))
-        elif is_terminal(pod) and not is_deleting(pod):
-            result.actions.append(Delete(pod))
-        elif not ordered or _is_healthy(statefulset, pod, now_s):
-            continue
-        if ordered:
-            return False
-    return not result.actions
+    gaps = _first_gap(members) if ordered else _all_gaps(members)
+    if gaps:
+        return [action for ordinal in gaps for action in _fill(statefulset, members, ordinal, revisions)]
+    if ordered and members.states.count(lambda pod: pod.is_condemned):
+        return _scale_down_in_order(members)
+    if condemned := members.states.select(lambda pod: pod.is_condemned and not pod.is_deleting):
+        return [Delete(members.pods[ordinal]) for ordinal in reversed(condemned)]
+    return _update(statefulset, members, revisions) if _strategy(statefulset) == "RollingUpdate" else []
+
+
+def _first_gap(members: Members) -> list[int]:
+    """The lowest wanted ordinal that has no healthy pod, if there is one. Everything after it must wait."""
+    unhealthy = members.states.select(lambda pod: not pod.is_condemned and not pod.is_healthy)
+    return sorted([*islice(_missing(members), 1), *unhealthy])[:1]
+
+
+def _all_gaps(members: Members) -> list[int]:
+    """The wanted ordinals whose pods are missing, or have ended and must be deleted."""
+    ended = members.states.select(lambda pod: not pod.is_condemned and pod.is_terminal and not pod.is_deleting)
+    return sorted([*_missing(members), *ended])
+
+
+def _missing(members: Members) -> Iterable[int]:
+    """The wanted ordinals that have no pod, the lowest first."""
+    if members.states.count(lambda pod: not pod.is_condemned) == len(members.wanted):
+        return ()
+    return filterfalse(members.pods.__contains__, members.wanted)
+
+
+def _fill(statefulset: Object, members: Members, ordinal: int, revisions: Revisions) -> list[Action]:
+    """Create a missing pod, or delete one that has ended. A pod that is starting or terminating needs only time."""
+    state = members.states.state_of(ordinal)
+    if state is None:
+        return [Create(ordinal, _revision_for(statefulset, ordinal, revisions))]
+    return [Delete(members.pods[ordinal])] if state.is_terminal and not state.is_deleting else []
 
 
 def _revision_for(statefulset: Object, ordinal: int, revisions: Revisions) -> str:
@@ -121,85 +107,69 @@ def _revision_for(statefulset: Object, ordinal: int, revisions: Revisions) -> st
     return revisions.current if ordinal < first_ordinal(statefulset) + partition_of(statefulset) else revisions.update
 
 
-def _scale_down(statefulset: Object, kept: list[Object], now_s: float, result: Plan) -> bool:
-    """Delete pods beyond the wanted number, the highest ordinal first. False when order makes later steps wait."""
-    ordered = is_ordered(statefulset)
-    unhealthy = [p for p in [*kept, *reversed(result.condemned)] if not _is_healthy(statefulset, p, now_s)]
-    for pod in result.condemned:
-        if is_deleting(pod):
-            if ordered:
-                return False
-            continue
-        if ordered and not _is_healthy(statefulset, pod, now_s) and unhealthy and pod is not unhealthy[0]:
-            # Another pod is unhealthy: removing this one as well would shrink the quorum twice.
-            return False
-        result.actions.append(Delete(pod))
-        if ordered:
-            return False
-    return not result.actions
+def _scale_down_in_order(members: Members) -> list[Action]:
+    """Delete the surplus pod with the highest ordinal. All wanted pods are healthy."""
+    last = members.states.select(lambda pod: pod.is_condemned)[-1]
+    unhealthy = members.states.select(lambda pod: not pod.is_healthy)
+    # If another pod is unhealthy too, removing this one would shrink the quorum twice.
+    is_one_of_several_unhealthy = last in unhealthy and len(unhealthy) > 1
+    if is_deleting(members.pods[last]) or is_one_of_several_unhealthy:
+        return []
+    return [Delete(members.pods[last])]
 
 
-def _update(
-    statefulset: Object, places: dict[int, Object | None], revisions: Revisions, now_s: float, result: Plan
-) -> None:
+def _update(statefulset: Object, members: Members, revisions: Revisions) -> list[Action]:
     """Replace pods of another revision from the highest ordinal down to the partition.
 
     The first pod is replaced whatever the state of the others, because the new template may be what repairs them. Only
     pods that are changing from one revision to the next are waited for; but when several may be replaced at a time,
     every unavailable pod counts.
     """
+
+    def is_outdated(pod: State) -> bool:
+        return pod.revision != revisions.update and not pod.is_deleting
+
     allowed = max_unavailable(statefulset)
     floor = first_ordinal(statefulset) + partition_of(statefulset)
-    present = {ordinal: pod for ordinal, pod in places.items() if pod is not None}
-    unavailable = sum(not _is_healthy(statefulset, pod, now_s) for pod in present.values())
-    under_way = 0
-    for ordinal in sorted((o for o in present if o >= floor), reverse=True):
-        pod = present[ordinal]
-        healthy = _is_healthy(statefulset, pod, now_s)
-        if labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) != revisions.update and not is_deleting(pod):
-            if under_way and healthy and unavailable >= allowed:
-                return
-            result.actions.append(Delete(pod))
-            unavailable += healthy
-            under_way += 1
-        elif not healthy:
-            under_way += 1
-        if under_way >= allowed:
-            return
+    unavailable = members.states.count(lambda pod: not pod.is_condemned and not pod.is_healthy)
+    unfinished = members.states.select(lambda pod: not pod.is_condemned and (is_outdated(pod) or not pod.is_healthy))
+    actions: list[Action] = []
+    for under_way, ordinal in enumerate(reversed(unfinished)):
+        state = members.states.state_of(ordinal)
+        if ordinal < floor or under_way >= allowed:
+            break
+        if state is None or not is_outdated(state):
+            continue
+        if state.is_healthy:
+            if under_way and unavailable >= allowed:
+                break
+            unavailable += 1
+        actions.append(Delete(members.pods[ordinal]))
+    return actions
 
 
-def status_of(
-    statefulset: Object, pods: Sequence[Object], revisions: Revisions, collisions: int | None, now_s: float
-) -> Object:
-    old = statefulset.get("status") or {}
-    min_ready_s = statefulset["spec"].get("minReadySeconds") or 0
-    mine = [pod for pod in pods if ordinal_of(statefulset, pod) is not None]
-    ready = [pod for pod in mine if phase(pod) == "Running" and is_ready(pod)]
-    alive = [pod for pod in mine if not is_deleting(pod)]
-
-    def of_revision(revision: str) -> int:
-        return sum(labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) == revision for pod in alive)
-
+def status_of(statefulset: Object, members: Members, revisions: Revisions, collisions: int | None) -> Object:
+    """The status for these pods."""
+    count = members.states.count
+    ready = count(lambda pod: pod.is_ready)
+    updated = count(lambda pod: pod.revision == revisions.update and not pod.is_deleting)
+    is_complete = updated == ready == len(members.pods) == replicas_of(statefulset)
+    current = revisions.update if is_complete and _strategy(statefulset) == "RollingUpdate" else revisions.current
     status: Object = {
-        "replicas": len(mine),
-        "readyReplicas": len(ready),
-        "availableReplicas": sum(is_available(pod, min_ready_s, now_s) for pod in ready),
-        "currentReplicas": of_revision(revisions.current),
-        "updatedReplicas": of_revision(revisions.update),
-        "currentRevision": revisions.current,
+        "replicas": len(members.pods),
+        "readyReplicas": ready,
+        "availableReplicas": count(lambda pod: pod.is_available),
+        "currentReplicas": count(lambda pod: pod.revision == current and not pod.is_deleting),
+        "updatedReplicas": updated,
+        "currentRevision": current,
         "updateRevision": revisions.update,
         "observedGeneration": statefulset["metadata"].get("generation", 0),
         "collisionCount": collisions or 0,
     }
-    replicas = replicas_of(statefulset)
-    if _strategy(statefulset) == "RollingUpdate" and status["updatedReplicas"] == replicas == status["replicas"] == len(
-        ready
-    ):
-        status["currentReplicas"] = status["updatedReplicas"]
-        status["currentRevision"] = revisions.update
-    for count in ("readyReplicas", "currentReplicas", "updatedReplicas"):
-        if not status[count]:
-            del status[count]
-    if old.get("conditions"):
-        status["conditions"] = old["conditions"]
+    # The server omits these when they are 0, so that a status with them would always look changed.
+    for field in ("readyReplicas", "currentReplicas", "updatedReplicas"):
+        if not status[field]:
+            del status[field]
+    if conditions := (statefulset.get("status") or {}).get("conditions"):
+        status["conditions"] = conditions
     return status

@@ -54,9 +54,9 @@ stops:
   title: {en: A controller takes it from its queue, ja: コントローラーがキューから取り出す}
   text:
     en: >-
-      In the controller manager, an **informer** puts the object into a cache, and its key into a **work queue**. Controllers share this loop. It gets only the namespace and name, and not what has changed. So `reconcile` always starts from the current state, and a missed event does no harm.
+      In the controller manager, an **informer** puts the object into a cache, and its key into a **work queue**. Controllers share this loop. It gets only the namespace and name, and not what has changed. So `reconcile` always starts from the current state in the cache, however many events led to it. `reconcile_once` calls it, and queues the key again after an error.
     ja: >-
-      コントローラーマネージャーでは、**インフォーマー**がオブジェクトをキャッシュに、キーを**ワークキュー**に入れます。このループは、各コントローラーに共通です。受け取るのはNamespaceと名前だけで、変更の内容は含まれません。`reconcile`は常に現在の状態から考えるので、イベントを見逃しても問題ありません。
+      コントローラーマネージャーでは、**インフォーマー**がオブジェクトをキャッシュに、キーを**ワークキュー**に入れます。このループは、各コントローラーに共通です。受け取るのはNamespaceと名前だけで、変更の内容は含まれません。`reconcile`は、途中のイベントの数によらず、常にキャッシュにある現在の状態から考えます。`reconcile_once`はそれを呼び出し、エラーが起きたらキーをキューに戻します。
 - name: deployment
   function: controllers/deployment/controller.py:DeploymentController._rollout_rolling
   upstream: {file: pkg/controller/deployment/rolling.go, function: rolloutRolling}
@@ -72,9 +72,9 @@ stops:
   title: {en: The ReplicaSet controller creates pods, ja: ReplicaSetコントローラーがPodを作る}
   text:
     en: >-
-      `claim` finds the pods that match the selector, and adopts those without an owner. `plan` compares their number with `spec.replicas`. The first start, scaling and self-healing are all this one comparison. The new pods are only objects, and have no node.
+      `claim` adopts matching pods that have no owner, and returns a summary of the set's pods. `plan` compares their number with `spec.replicas`. The first start, scaling and self-healing are all this one comparison. The other sets of the `_application` only decide which pods go first. The new pods are only objects, and have no node.
     ja: >-
-      `claim`はセレクターに一致するPodを探し、所有者のないものを引き取ります。`plan`は、その数を`spec.replicas`と比べます。初回の起動も、スケーリングも、自己修復も、この1つの比較です。新しいPodはまだオブジェクトにすぎず、ノードも決まっていません。
+      `claim`は、セレクターに一致する所有者のないPodを引き取り、このReplicaSetのPodの集計を返します。`plan`は、その数を`spec.replicas`と比べます。初回の起動も、スケーリングも、自己修復も、この1つの比較です。同じアプリケーションのほかのReplicaSet（`_application`）は、削除する順序にだけ影響します。新しいPodはまだオブジェクトにすぎず、ノードも決まっていません。
 - name: scheduler
   function: scheduler/decide.py:Profile.decide
   upstream: {file: pkg/scheduler/schedule_one.go, function: schedulePod}
@@ -99,9 +99,9 @@ stops:
   title: {en: The pod becomes an endpoint, ja: Podがエンドポイントになる}
   text:
     en: >-
-      If a Service selects the pod, the new status wakes one more controller. It lists the addresses and readiness of the selected pods in **EndpointSlices**. The pattern is the same as before. It reads what is desired and what exists, plans the difference, and writes it.
+      If a Service selects the pod, the new status wakes one more controller. It lists the addresses and readiness of the selected pods in **EndpointSlices**. As before, it reads what exists and what is desired, plans the difference, and writes it. `endpoints` is a summary that knows which pods have changed, so the plan touches only their slices. `leftovers` are the slices of an earlier Service with this name. `trigger_time` says when a pod changed, so that the delay can be measured.
     ja: >-
-      ServiceがそのPodを選択していれば、ステータスの変化でもう1つのコントローラーが動きます。対象のPodのアドレスと準備状態を、**EndpointSlice**にまとめます。流れはこれまでと同じです。望ましい状態と現在の状態を読み、差分を計画して、書き込みます。
+      ServiceがそのPodを選択していれば、ステータスの変化でもう1つのコントローラーが動きます。対象のPodのアドレスと準備状態を、**EndpointSlice**にまとめます。これまでと同じく、現在の状態と望ましい状態を読み、差分を計画して、書き込みます。`endpoints`はどのPodが変わったかを知っている集計なので、計画の対象はそのPodを含むスライスだけです。`leftovers`は、同じ名前の以前のServiceが残したスライスです。`trigger_time`はPodが変わった時刻で、遅延の計測に使われます。
 - name: proxy
   function: network/proxy/rules.py:_balance
   upstream: {file: pkg/proxy/nftables/proxier.go, function: writeServiceToEndpointDNATs}
