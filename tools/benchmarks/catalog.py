@@ -35,7 +35,7 @@ BENCHMARKS = {
     "lifecycles": Benchmark("controlplane.lifecycles:main", "Jobs, rolling updates and namespace deletion"),
     "beside": Benchmark("controlplane.beside:main", "the last two, alternating with upstream's control plane"),
     "scale": Benchmark("controlplane.scale:main", "150,000 pods on 5,000 simulated nodes, with restarts"),
-    "growth": Benchmark("controlplane.growth:main", "costs among many CRDs, disruption budgets or autoscalers"),
+    "growth": Benchmark("controlplane.growth:main", "costs with ten times the objects, or ten times the pods"),
     "against": Benchmark("against:main", "the main workloads of this checkout and of another commit, in turns"),
     "shortcuts": Benchmark("shortcuts:main", "the gain of each shortcut"),
     "scheduler": Benchmark("controlplane.scheduler:main", "scheduling throughput without an API server"),

@@ -110,6 +110,13 @@ def cpu_s(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / TICKS_PER_S
 
 
+def spent_s(pid: int) -> float:
+    """The CPU time of a process, finer than `cpu_s`, and of the children that it has waited for, such as `nft`."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    process_clock = ~pid << 3 | 2  # what Linux's clock_getcpuclockid(3) returns, which Python lacks
+    return time.clock_gettime(process_clock) + (int(fields[13]) + int(fields[14])) / TICKS_PER_S
+
+
 def resident_mb(pid: int) -> float:
     """The resident set size in MB. Pages that processes share count for each of them."""
     for line in Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines():

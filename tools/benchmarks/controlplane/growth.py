@@ -1,13 +1,18 @@
-"""Measures whether an operation costs as much among many CRDs, disruption budgets or autoscalers as among a tenth.
+"""Measures whether an operation costs as much CPU time as in a cluster or an application of a tenth of the size.
 
-    ./run bench growth [--case NAME] [--size N]
+    ./run bench growth [--case NAME] [--size N] [--service-type TYPE]
 
-A whole simulated cluster runs in one thread, in virtual time. Costs are CPU time. All workloads are in one namespace,
-and share a label, as those of a chart do.
+crds, budgets and autoscalers multiply the number of objects. A whole simulated cluster runs in one thread, in virtual
+time. All workloads are in one namespace, and share a label, as those of a chart do.
+
+deployment, statefulset, daemonset and job multiply the pods of one workload. It has a Service, an Ingress, a disruption
+budget, a quota, a NetworkPolicy and, where its kind allows them, an autoscaler, topology spread and volumes. These
+cases run real processes in a network namespace, and need `unshare`, `ip` and `nft`.
 """
 
 import argparse
 import asyncio
+import sys
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import Any
@@ -21,6 +26,8 @@ from kajitori.api.meta import Object, condition_is, name_of
 from kajitori.api.objects.pods import is_ready
 from kajitori.testing import SimulatedCluster, simulated_cluster
 from tools.benchmarks.apiserver import charts
+from tools.benchmarks.controlplane import sizes
+from tools.benchmarks.controlplane.application import WORKLOADS
 
 Costs = dict[str, float]
 """Milliseconds for each operation, by its name."""
@@ -133,23 +140,41 @@ CASES: dict[str, tuple[Callable[[int], Coroutine[Any, Any, Costs]], int]] = {
 }
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(
-        prog="./run bench growth", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--case", choices=CASES, action="append", help="may be repeated (default: all)")
-    parser.add_argument("--size", type=int, help="the larger number (default: 1000 CRDs, and 500 of the others)")
-    options = parser.parse_args()
-    if options.size is not None and (options.size < 10 * SAMPLE or options.size % 100):
-        parser.error(f"--size must be a multiple of 100, and at least {10 * SAMPLE}")
+PODS = 1000
+
+
+def _show_counts(names: Iterable[str], chosen_size: int | None) -> None:
     print("| among | operation | CPU | among a tenth | ratio |\n|---|---|--:|--:|--:|", flush=True)
-    for name in options.case or CASES:
+    for name in names:
         case, size = CASES[name]
-        size = options.size or size
+        size = chosen_size or size
         few, many = asyncio.run(case(size // 10)), asyncio.run(case(size))
         for operation, cost in many.items():
             cells = f"{cost:.1f} ms | {few[operation]:.1f} ms | {cost / few[operation]:.1f}"
             print(f"| {size:,} {name} | {operation} | {cells} |", flush=True)
+    print()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(
+        prog="./run bench growth", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--case", choices=[*CASES, *WORKLOADS], action="append", help="may be repeated (default: all)")
+    parser.add_argument(
+        "--size", type=int, help="the larger number (default: 1000 CRDs or pods, and 500 of the others)"
+    )
+    parser.add_argument("--service-type", choices=("ClusterIP", "NodePort"), default="ClusterIP")
+    options = parser.parse_args()
+    if options.size is not None and (options.size < 10 * SAMPLE or options.size % 100):
+        parser.error(f"--size must be a multiple of 100, and at least {10 * SAMPLE}")
+    names = options.case or [*CASES, *WORKLOADS]
+    workloads = [name for name in names if name in WORKLOADS]
+    if workloads:
+        sizes.isolate([sys.executable, "-m", "tools.benchmarks", "growth", *sys.argv[1:]])
+    if counts := [name for name in names if name in CASES]:
+        _show_counts(counts, options.size)
+    if workloads:
+        sizes.show(workloads, options.size or PODS, options.service_type)
 
 
 if __name__ == "__main__":

@@ -31,7 +31,7 @@ from kajitori.network.proxy.table import TableConfig
 from kajitori.testing.pool import Cluster, ClusterPool
 from tools.benchmarks.network.connections import PORT
 from tools.benchmarks.network.pod_pair import ADDRESSES, CLIENT, NODE, POD_RANGE, SERVER, pods, run, within
-from tools.harness.measured_cluster import TICKS_PER_S, resident_mb
+from tools.harness.measured_cluster import resident_mb, spent_s
 
 NAMESPACE = "default"
 OTHER = "10.2.0.3"
@@ -109,12 +109,6 @@ def proxying(kubeconfig: Path, kube_proxy: str) -> Iterator[int]:
         run("nft", "flush", "ruleset")
 
 
-def cpu_s(pid: int) -> float:
-    """The CPU time of a process and of the programs that it has run."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return sum(map(int, fields[11:15])) / TICKS_PER_S
-
-
 def wait_for(addresses: list[str], pid: int) -> None:
     until_s = time.monotonic() + READY_S
     for address in addresses:
@@ -134,7 +128,7 @@ def measure_change(cluster: Cluster, addresses: list[str], pid: int) -> tuple[fl
         assert watcher.stdin is not None
         assert watcher.stdout is not None
         cluster.client.request("GET", "/version")  # the server has closed a connection that was idle for long
-        before_s = cpu_s(pid)
+        before_s = spent_s(pid)
         for number in numbers:
             print(addresses[number], file=watcher.stdin, flush=True)
             watcher.stdout.readline()
@@ -142,11 +136,11 @@ def measure_change(cluster: Cluster, addresses: list[str], pid: int) -> tuple[fl
             cluster.client.request("PUT", f"{SLICES}/s{number}", endpoints(number, OTHER))
             took.append(float(watcher.stdout.readline()) - began_s)
             time.sleep(SETTLE_S)
-        spent_s = (cpu_s(pid) - before_s) / len(took)
+        each_s = (spent_s(pid) - before_s) / len(took)
         watcher.stdin.close()
     for number in numbers:
         cluster.client.request("PUT", f"{SLICES}/s{number}", endpoints(number, ADDRESSES[SERVER]))
-    return statistics.median(took) * 1e3, spent_s * 1e3
+    return statistics.median(took) * 1e3, each_s * 1e3
 
 
 def measure(counts: list[int], programs: dict[str, str], rounds: int) -> None:
