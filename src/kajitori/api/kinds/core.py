@@ -75,6 +75,7 @@ ENDPOINTS = Resource(
     columns=networks_columns.ENDPOINTS,
     default=networks.default_endpoints,
     validate=services_validation.validate_endpoints,
+    revalidate=services_validation.revalidate_endpoints,
     warnings=networks_warnings.endpoints_warnings,
     writes=Writes(create_on_update=True, checks_as_new=1, upstream_key="services/endpoints"),
 )

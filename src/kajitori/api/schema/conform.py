@@ -13,7 +13,7 @@ from typing import Any
 
 import orjson
 
-from kajitori.api.json_equality import identical
+from kajitori.api.json_equality import KnownItems, identical
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.schema import decode_errors, scalars, structural
@@ -226,12 +226,19 @@ def _value(node: Node, value: Any, at: Place, unknown: list[str], stored: Any = 
     return _schema_choice(node, value, at, unknown)
 
 
+_LONG_LIST = 16
+
+
 def _list(node: Node, value: Any, at: Place, unknown: list[str], stored: Sequence[Any]) -> Any:
     if type(value) is not list:
         raise _mismatch(at, value, node)
     element = node.element
     assert element is not None, "a list has an element type"
+    # One endpoint that comes or goes moves all those behind it, so items of a long list are not compared by position.
+    known = KnownItems(stored) if len(stored) >= _LONG_LIST and element.kind == STRUCT else ()
     for index, item in enumerate(value):
+        if item in known:
+            continue
         old = stored[index] if index < len(stored) else None
         if type(item) is element.plain or (old and identical(item, old)):
             continue

@@ -1,6 +1,7 @@
 """Services, endpoints and endpoint slices."""
 
 import ipaddress
+from collections.abc import Container
 
 from kajitori.api.field_errors import (
     FieldError,
@@ -20,6 +21,7 @@ from kajitori.api.formats import (
     legacy_cidr_errors,
     subdomain_errors,
 )
+from kajitori.api.json_equality import KnownItems
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import (
@@ -38,6 +40,7 @@ from kajitori.api.validation.service_addresses import change_errors, is_headless
 _PROTOCOLS = ("SCTP", "TCP", "UDP")
 _TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
 _AFFINITY_SECONDS_MAX = 24 * 60 * 60
+_GROUPS = ("addresses", "notReadyAddresses")
 _ENDPOINTS_MAX, _ADDRESSES_MAX, _PORTS_MAX = 1000, 100, 20_000
 
 
@@ -228,13 +231,23 @@ def validate_endpoints(endpoints: Object) -> list[FieldError]:
     return first_errors(_endpoints(endpoints))
 
 
-def _endpoints(endpoints: Object) -> Errors:
+def revalidate_endpoints(new: Object, old: Object) -> list[FieldError]:
+    """The errors of updated Endpoints. Addresses that the stored ones have too are not checked again."""
+    stored = [
+        address for subset in old.get("subsets") or () for field in _GROUPS for address in subset.get(field) or ()
+    ]
+    return first_errors(_endpoints(new, KnownItems(stored)))
+
+
+def _endpoints(endpoints: Object, known: Container[Object] = ()) -> Errors:
     for index, subset in enumerate(endpoints.get("subsets") or ()):
         path = f"subsets[{index}]"
         if not subset.get("addresses") and not subset.get("notReadyAddresses"):
             yield required(path, "must specify `addresses` or `notReadyAddresses`")
-        for field in ("addresses", "notReadyAddresses"):
+        for field in _GROUPS:
             for address, at in each(subset, field, path):
+                if address in known:
+                    continue
                 ip = address.get("ip") or ""
                 yield from must(f"{at}.ip", ip, ip_errors(ip))
                 yield from when_given(f"{at}.hostname", address.get("hostname"), label_errors)
@@ -261,11 +274,11 @@ def validate_endpoint_slice(endpoint_slice: Object) -> list[FieldError]:
 
 
 def revalidate_endpoint_slice(new: Object, old: Object) -> list[FieldError]:
-    """Endpoints that an update leaves alone are not checked again."""
-    return first_errors(_endpoint_slice(new, old.get("endpoints")))
+    """The errors of an updated slice. Endpoints that the update leaves alone are not checked again."""
+    return first_errors(_endpoint_slice(new, old))
 
 
-def _endpoint_slice(endpoint_slice: Object, before: list[Object] | None = None) -> Errors:
+def _endpoint_slice(endpoint_slice: Object, old: Object | None = None) -> Errors:
     kind = endpoint_slice.get("addressType") or ""
     if not kind:
         yield required("addressType")
@@ -283,11 +296,15 @@ def _endpoint_slice(endpoint_slice: Object, before: list[Object] | None = None) 
         names.add(name)
         yield from one_of(f"{at}.protocol", port.get("protocol"), _PROTOCOLS)
         yield from _app_protocol(at, port)
+    before = None if old is None else old.get("endpoints")
     endpoints = () if endpoint_slice.get("endpoints") == before else endpoint_slice.get("endpoints") or ()
     if len(endpoints) > _ENDPOINTS_MAX:
         yield too_many("endpoints", len(endpoints), _ENDPOINTS_MAX)
+    has_same_type = old is not None and old.get("addressType") == kind
+    known = KnownItems(before if before and endpoints and has_same_type else ())
     for index, endpoint in enumerate(endpoints):
-        yield from _slice_endpoint(f"endpoints[{index}]", endpoint, kind)
+        if endpoint not in known:
+            yield from _slice_endpoint(f"endpoints[{index}]", endpoint, kind)
 
 
 def _full_name(path: str, name: str) -> Errors:

@@ -5,13 +5,17 @@ the EndpointSlices if every endpoint has one; only this node's endpoints under a
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import chain
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from kajitori.api.meta import Object, labels_of
 from kajitori.api.well_known import LABEL_HEADLESS
 from kajitori.network.addresses import is_port
 from kajitori.network.family import IPV4, IPFamily
+
+_NO_HINTS: frozenset[str] = frozenset()
 
 
 class Endpoint(NamedTuple):
@@ -45,6 +49,8 @@ class Backends:
 
 @dataclass(frozen=True, slots=True)
 class _Candidate:
+    """An entry of a slice, for one port."""
+
     endpoint: Endpoint
     ready: bool
     serving: bool
@@ -52,38 +58,91 @@ class _Candidate:
     hinted_nodes: frozenset[str]
     hinted_zones: frozenset[str]
 
-    @property
-    def last_resort(self) -> bool:
-        return self.serving and self.terminating
+
+class _ParsedSlice(NamedTuple):
+    source: Object
+    """Kept so that no other object can get its `id`."""
+    candidates: list[_Candidate]
 
 
 def backends(
     slices: Iterable[Object], port_name: str, protocol: str, node: NodeView, family: IPFamily = IPV4
 ) -> Backends:
-    """The endpoints of a named port ("" for the only one), in a stable order."""
-    candidates = sorted(_one_each(_candidates(slices, port_name, protocol, family)), key=lambda c: c.endpoint)
-    local = [c for c in candidates if c.endpoint.node == node.name]
-    ready = [c for c in candidates if c.ready]
-    everywhere = _hinted(ready, node) if ready else _usable(candidates)
-    serving = [c for c in candidates if c.serving]
-    machine = _usable([c for c in candidates if c.endpoint.node in {node.name, *node.behind}])
-    return Backends(*(tuple(c.endpoint for c in some) for some in (everywhere, _usable(local), serving, machine)))
+    """The endpoints of a named port ("" for the only one), sorted."""
+    return _choose((found for each in slices for found in _candidates(each, port_name, protocol, family)), node)
+
+
+class LargeBackends:
+    """`backends` for a Service with many endpoints, of which few change from one call to the next.
+
+    It reads only the slices that have changed. And each endpoint keeps its position, which is its key in the kernel's
+    map: in a sorted list, one new endpoint would move half of the others.
+    """
+
+    def __init__(self) -> None:
+        self._parsed: dict[tuple[str, str], dict[int, _ParsedSlice]] = {}
+        """By port name and protocol, then by the `id` of the slice."""
+        self._order: dict[tuple[str, str], tuple[Endpoint, ...]] = {}
+
+    def find(
+        self, slices: Iterable[Object], port_name: str, protocol: str, node: NodeView, family: IPFamily
+    ) -> Backends:
+        """The same endpoints as those of `backends`, but `everywhere` is in another order."""
+        port = port_name, protocol
+        before = self._parsed.get(port, {})
+        parsed = self._parsed[port] = {
+            id(each): before.get(id(each)) or _ParsedSlice(each, list(_candidates(each, port_name, protocol, family)))
+            for each in slices
+        }
+        found = _choose(chain.from_iterable(each.candidates for each in parsed.values()), node)
+        self._order[port] = _keep_positions(self._order.get(port, ()), found.everywhere)
+        return replace(found, everywhere=self._order[port])
+
+
+def _keep_positions(before: Sequence[Endpoint], wanted: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
+    """The `wanted` endpoints, as many as possible at the same positions as `before`. The others fill the gaps."""
+    positions = before[: len(wanted)]
+    staying = set(positions).intersection(wanted)
+    others = iter([endpoint for endpoint in wanted if endpoint not in staying])
+    filled = [endpoint if endpoint in staying else next(others) for endpoint in positions]
+    return (*filled, *others)
+
+
+def _choose(found: Iterable[_Candidate], node: NodeView) -> Backends:
+    """Apply the Service API's rules to the candidates of one port."""
+    candidates = sorted(_one_each(found), key=attrgetter("endpoint"))
+    ready = [each for each in candidates if each.ready]
+    machine_nodes = {node.name, *node.behind}
+    on_machine = [each for each in candidates if each.endpoint.node in machine_nodes]
+    return Backends(
+        everywhere=_endpoints(_hinted(ready, node) if ready else _usable(candidates)),
+        local=_endpoints(_usable([each for each in on_machine if each.endpoint.node == node.name])),
+        serving=_endpoints([each for each in candidates if each.serving]),
+        machine=_endpoints(_usable(on_machine)),
+    )
+
+
+def _endpoints(candidates: Iterable[_Candidate]) -> tuple[Endpoint, ...]:
+    return tuple([each.endpoint for each in candidates])
 
 
 def count_ready(slices: Iterable[Object], node: str, family: IPFamily = IPV4) -> int:
     """The number of a Service's pods that are ready on a node, whatever their ports."""
     found: set[str] = set()
-    for piece in slices:
-        if piece.get("addressType", "IPv4") != family.name:
+    for each in slices:
+        if each.get("addressType", "IPv4") != family.name:
             continue
-        for entry in piece.get("endpoints") or ():
-            if entry.get("nodeName") == node and (entry.get("conditions") or {}).get("ready") is not False:
-                found.update((entry.get("addresses") or ())[:1])
+        for entry in each.get("endpoints") or ():
+            is_ready = (entry.get("conditions") or {}).get("ready") is not False
+            if is_ready and entry.get("nodeName") == node and entry.get("addresses"):
+                found.add(entry["addresses"][0])
     return len(found)
 
 
 def _usable(candidates: Sequence[_Candidate]) -> list[_Candidate]:
-    return [c for c in candidates if c.ready] or [c for c in candidates if c.last_resort]
+    """The ready candidates; if there is none, those that still serve while they terminate."""
+    ready = [each for each in candidates if each.ready]
+    return ready or [each for each in candidates if each.serving and each.terminating]
 
 
 def _hinted(candidates: list[_Candidate], node: NodeView) -> list[_Candidate]:
@@ -111,22 +170,20 @@ def _one_each(candidates: Iterable[_Candidate]) -> Iterable[_Candidate]:
     return found.values()
 
 
-def _candidates(slices: Iterable[Object], port_name: str, protocol: str, family: IPFamily) -> Iterator[_Candidate]:
-    for piece in slices:
-        if piece.get("addressType", "IPv4") != family.name or LABEL_HEADLESS in labels_of(piece):
-            continue
-        for port in piece.get("ports") or ():
-            if (port.get("name") or "") != port_name or (port.get("protocol") or "TCP") != protocol:
-                continue
-            if not is_port(port.get("port")):
-                continue
-            for entry in piece.get("endpoints") or ():
+def _candidates(endpoint_slice: Object, port_name: str, protocol: str, family: IPFamily) -> Iterator[_Candidate]:
+    """The slice's entries for one port; none if it is of another family, or of a headless Service."""
+    if endpoint_slice.get("addressType", "IPv4") != family.name or LABEL_HEADLESS in labels_of(endpoint_slice):
+        return
+    for port in endpoint_slice.get("ports") or ():
+        is_wanted = (port.get("name") or "") == port_name and (port.get("protocol") or "TCP") == protocol
+        if is_wanted and is_port(port.get("port")):
+            for entry in endpoint_slice.get("endpoints") or ():
                 if candidate := _of_entry(entry, port["port"], family):
                     yield candidate
 
 
 def _of_entry(entry: dict[str, Any], port: int, family: IPFamily) -> _Candidate | None:
-    """Only the endpoint's first address counts, as in kube-proxy."""
+    """The candidate for an entry of a slice; None without a valid address. As in kube-proxy, only the first counts."""
     address = next(iter(entry.get("addresses") or ()), "")
     if not family.is_address(address):
         return None
@@ -137,6 +194,10 @@ def _of_entry(entry: dict[str, Any], port: int, family: IPFamily) -> _Candidate 
         ready=conditions.get("ready") is not False,
         serving=conditions.get("serving") is not False,
         terminating=bool(conditions.get("terminating")),
-        hinted_nodes=frozenset(hint["name"] for hint in hints.get("forNodes") or ()),
-        hinted_zones=frozenset(hint["name"] for hint in hints.get("forZones") or ()),
+        hinted_nodes=_names(hints.get("forNodes")),
+        hinted_zones=_names(hints.get("forZones")),
     )
+
+
+def _names(hints: list[Object] | None) -> frozenset[str]:
+    return frozenset(hint["name"] for hint in hints) if hints else _NO_HINTS

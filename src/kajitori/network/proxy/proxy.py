@@ -80,7 +80,7 @@ class Proxy:
         self._family = config.rules.family
         self._kernel = kernel
         self._clock = clock
-        self._look = False
+        self._must_check_kernel = False
         """Whether the kernel's tables have changed, perhaps this one."""
         self._compiled = CompiledServices(cache, config.rules)
         self._node = ObjectKey("", config.rules.node.name)
@@ -104,6 +104,7 @@ class Proxy:
         """Set when the kernel's rules are complete for the first time."""
 
     async def run(self) -> None:
+        """Apply every change until cancelled. It waits for full caches: rules from half a list would drop traffic."""
         services, slices = self._compiled.services, self._compiled.slices.informer
         for informer in (services, slices, self._nodes, self._cidrs):
             await informer.synced()
@@ -123,17 +124,18 @@ class Proxy:
                 end()
 
     def _failed(self, error: Exception) -> None:
+        """After an error nobody knows what the kernel has, so the next sync writes the whole table."""
         logger.warning("cannot apply Service rules: %s; rebuilding the table", error)
         self._numbers.failures += 1
         self._table.distrust()
         self._suspects.update(self._compiled.rules)
 
     def _note_kernel(self) -> None:
-        self._look = True
+        self._must_check_kernel = True
         self._changes.mark()
 
     def _note_node(self, kind: str, node: Object, old: Object | None) -> None:
-        """This node's zone decides which endpoints are near, and its machine which are behind it."""
+        """Compile all Services again if this node's zone, or the set of nodes behind it, has changed."""
         seen = self._compiled.config.node
         zone = labels_of(node).get(LABEL_ZONE, "") if key_of(node) == self._node else seen.zone
         behind = self._behind(seen.behind, node, is_gone=kind == "DELETED")
@@ -142,18 +144,20 @@ class Proxy:
             self._note_all()
 
     def _behind(self, known: frozenset[str], node: Object, *, is_gone: bool) -> frozenset[str]:
-        """Packets for the machine that began the cluster reach its first node, and through it the others."""
+        """The nodes behind this one, after a change of `node`. Only the first node of the cluster's first machine has
+        any: packets for that machine reach the others through it."""
         config = self._compiled.config
         nodes = ip_network(config.table.node_cidr)
-        if config.node_ip != str(nodes[1]) or key_of(node) == self._node:
+        is_first_node = config.node_ip == str(nodes[1])
+        if not is_first_node or key_of(node) == self._node:
             return known
         ip = internal_ip_of(node, self._family)
         is_behind = not is_gone and bool(ip) and within(ip, nodes)
         return known | {name_of(node)} if is_behind else known - {name_of(node)}
 
     def _note_range(self, kind: str, service_cidr: Object, old: Object | None) -> None:
-        """The ranges of Service addresses have changed: a Service may not claim an external address in them, which may
-        belong to another one."""
+        """Compile all Services again if the ranges of Service addresses have changed. No Service may claim an external
+        address in them, because it could take another Service's traffic."""
         ranges = service_ranges(self._cidrs.list(), self._family)
         if ranges != self._compiled.config.ranges:
             self._compiled.keep_free(ranges)
@@ -168,11 +172,12 @@ class Proxy:
         self.metrics.service_changes += 1
         self._note(key_of(service))
 
-    def _note_slice(self, kind: str, piece: Object, old: Object | None) -> None:
+    def _note_slice(self, kind: str, endpoint_slice: Object, old: Object | None) -> None:
         self.metrics.endpoint_changes += 1
-        for owner in {service_of(piece), service_of(old) if old else None} - {None}:
-            assert owner is not None
-            self._note(owner)
+        # A changed label moves the slice from one Service to another.
+        for version in (endpoint_slice, old):
+            if version and (service := service_of(version)):
+                self._note(service)
 
     def _note(self, key: ObjectKey) -> None:
         self._dirty.add(key)
@@ -181,11 +186,13 @@ class Proxy:
         self._changes.mark()
 
     async def _sync(self) -> None:
-        if self._look and self.synced.is_set():
-            self._look = False
+        """Compile the changed Services, and send the difference to the kernel."""
+        if self._must_check_kernel and self.synced.is_set():
+            self._must_check_kernel = False
             is_same = await self._table.check()
             self._table.check_later(self._note_kernel)
-            if is_same and not self._dirty and not self._table.has_retired:
+            has_work = not is_same or self._dirty or self._table.has_retired
+            if not has_work:
                 return
         began_s = self._clock.monotonic()
         dirty, self._dirty = self._dirty, set()
@@ -200,6 +207,7 @@ class Proxy:
         if self._table.has_retired:
             self._changes.mark_in(RETIRE_AFTER_S)
         if changed_udp:
+            # Only after the new rules: under the old ones, the next packet would create the same stale flow again.
             self._numbers.forgotten_flows += await asyncio.to_thread(forget_stale, changed_udp, self._family)
 
     def _grant(self, keys: Iterable[ObjectKey]) -> None:
@@ -210,6 +218,8 @@ class Proxy:
             self._granted.put(key, None if self._rejections.holds(key, rules) else rules)
 
     async def _apply(self) -> None:
+        """Send the granted rules to the kernel. If it rejects them, send them again without the Services at fault, so
+        that one Service cannot stop the updates of all others."""
         now_s = self._clock.monotonic()
         accepted = await self._rejections.reconsider(self._rejected, now_s)
         self._suspects.update(accepted)
@@ -219,7 +229,7 @@ class Proxy:
         except CommandFailed as error:
             logger.info("cannot apply Service rules: %s; isolating the invalid Service", error)
             if await self._table.rejection(Ruleset()):
-                raise
+                raise  # even the empty table is rejected, so no Service is to blame
             if not await self._blame(now_s):
                 # Nothing is wrong with the rules, so the kernel's table is not what we think.
                 self._table.distrust()
@@ -230,6 +240,7 @@ class Proxy:
             self._changes.mark_in(next_s - now_s)
 
     async def _rejected(self, keys: Collection[ObjectKey]) -> dict[ObjectKey, str]:
+        """Those of these Services whose rules the kernel rejects, each with the reason."""
         rules = self._compiled.rules
         return await self._table.rejected({key: rules[key] for key in sorted(keys) if key in rules})
 

@@ -5,12 +5,13 @@ session affinity, gets up to four chains:
     svc-  to any endpoint        loc-  to one on this node
     ext-  for traffic from outside (external addresses, node ports), by the external traffic policy
     ep-   one endpoint; only with session affinity, which must remember each client's endpoint
+A load balancer may add three: lb- filters clients, and bal- and own- are ext- and loc- for a whole machine.
 """
 
 import contextlib
 import hashlib
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any
@@ -44,7 +45,13 @@ PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 DEFAULT_AFFINITY_S = 10800
 
 Destination = tuple[str, int]
+"""The address and port that a client sends to. The address is "" for a node port."""
 Sender = tuple[str, int]
+"""The address and port of the endpoint that responds."""
+Chains = dict[str, tuple[str, ...]]
+"""Rules by the name of their chain."""
+FindBackends = Callable[[Iterable[Object], str, str, NodeView, IPFamily], Backends]
+"""`endpoints.backends`, or a function with the same endpoints as its result."""
 
 _NAME_LENGTH_MAX = 100
 _NOT_IN_A_NAME = re.compile(r"[^a-zA-Z0-9/._-]")
@@ -77,7 +84,12 @@ class _Port:
     family: IPFamily
 
     def chain(self, prefix: str) -> str:
+        """The name of the port's chain of one kind."""
         return f"{prefix}-{self.name}"
+
+    def key(self, ip: str) -> str:
+        """The key of the port at this address, in the maps of verdicts."""
+        return f"{ip} . {self.protocol} . {self.number}"
 
 
 def compile_rules(services: Iterable[Object], slices: Iterable[Object], config: RuleConfig) -> str:
@@ -95,11 +107,12 @@ def service_ranges(service_cidrs: Iterable[Object], family: IPFamily = IPV4) -> 
 
 
 def compile_ranges(config: RuleConfig) -> Ruleset:
+    """The set of the ranges of Service addresses."""
     return Ruleset(elements={SERVICE_RANGES: frozenset(map(str, config.ranges))})
 
 
 def udp_endpoints(
-    service: Object, slices: Iterable[Object], config: RuleConfig
+    service: Object, slices: Iterable[Object], config: RuleConfig, find: FindBackends = backends
 ) -> dict[Destination, frozenset[Sender]]:
     """The endpoints that may serve each UDP destination: every address with the port, and "" with a node port.
 
@@ -114,7 +127,7 @@ def udp_endpoints(
     for port in spec.get("ports") or ():
         if port.get("protocol") != "UDP":
             continue
-        compiled = _port_of(service, port, slices, config)
+        compiled = _port_of(service, port, slices, config, find)
         endpoints = frozenset((e.ip, e.port) for e in compiled.backends.serving)
         for ip in (*addresses, *_external_ips(service, config.family), *load_balancer_ips(service, config.family)):
             found[ip, compiled.number] = endpoints
@@ -143,22 +156,26 @@ def _external_ips(service: Object, family: IPFamily) -> list[str]:
     return [family.written(ip) for ip in family.of(service["spec"].get("externalIPs") or ())]
 
 
-def compile_service(service: Object, slices: Iterable[Object], config: RuleConfig) -> Ruleset:
+def compile_service(
+    service: Object, slices: Iterable[Object], config: RuleConfig, find: FindBackends = backends
+) -> Ruleset:
     """The rules of one Service; empty when another proxy is responsible for it, or it has no address."""
     addresses = cluster_ips(service, config.family)
     if not addresses or PROXY_NAME_LABEL in labels_of(service):
         return Ruleset()
     spec = service["spec"]
     slices = list(slices)
-    ports = [_port_of(service, port, slices, config) for port in spec.get("ports") or ()]
+    ports = [_port_of(service, port, slices, config, find) for port in spec.get("ports") or ()]
     known = Ruleset(elements={CLUSTER_IPS: frozenset(addresses)})
     return merge([known, *(_compile_port(service, addresses, port, config) for port in ports)])
 
 
-def _port_of(service: Object, port: Mapping[str, Any], slices: list[Object], config: RuleConfig) -> _Port:
+def _port_of(
+    service: Object, port: Mapping[str, Any], slices: list[Object], config: RuleConfig, find: FindBackends
+) -> _Port:
     protocol = port.get("protocol") or "TCP"
     label = port.get("name") or ""
-    found = backends(slices, label, protocol, config.node, config.family)
+    found = find(slices, label, protocol, config.node, config.family)
     spec = service["spec"]
     affinity_s = 0
     if spec.get("sessionAffinity") == "ClientIP":
@@ -175,54 +192,60 @@ def chain_name(text: str) -> str:
 
 
 def _compile_port(service: Object, addresses: list[str], port: _Port, config: RuleConfig) -> Ruleset:
-    spec = service["spec"]
-    internal_local = spec.get("internalTrafficPolicy") == "Local"
-    external_local = spec.get("externalTrafficPolicy") == "Local"
+    """The rules of one port. `addresses` are the Service's cluster IPs."""
+    internal_local = service["spec"].get("internalTrafficPolicy") == "Local"
+    external_local = service["spec"].get("externalTrafficPolicy") == "Local"
     outside = [ip for ip in _external_ips(service, config.family) if _is_free(ip, config.ranges)]
     balancers = load_balancer_ips(service, config.family)
-    reachable = port.backends.everywhere or port.backends.local
-    if not reachable:
+    if not port.backends.everywhere and not port.backends.local:
         return _rejecting(port, [*addresses, *outside, *balancers])
 
     hairpin = {HAIRPIN: _hairpin(port.backends, config.node)}
-    if not (port.affinity_s or port.node_port or outside or balancers):
+    is_exposed = bool(port.node_port or outside or balancers)
+    if not is_exposed and not port.affinity_s:
         endpoints = port.backends.local if internal_local else port.backends.everywhere
         spreading = spread(addresses, port.protocol, port.number, endpoints, config.family)
         return merge([spreading, Ruleset(elements=hairpin)])
 
-    chains = dict(_balance(port, "svc", port.backends.everywhere))
+    chains = _balance(port, "svc", port.backends.everywhere)
     if (internal_local or external_local) and port.backends.local:
-        chains.update(_balance(port, "loc", port.backends.local))
-    inside = port.chain("svc")
-    if internal_local:
-        inside = port.chain("loc") if port.backends.local else ""
-    live = {f"{ip} . {port.protocol} . {port.number}": f"goto {inside}" if inside else "drop" for ip in addresses}
-    nodes = {}
-    if outside or balancers or port.node_port:
-        local = f"goto {port.chain('loc')}" if port.backends.local else "drop"
-        chains[port.chain("ext")] = _external(port, local if external_local else "")
-        for ip in outside:
-            live.setdefault(f"{ip} . {port.protocol} . {port.number}", f"goto {port.chain('ext')}")
-        door = port.chain("ext")
-        if balancers and external_local and port.backends.machine != port.backends.local:
-            chains.update(_balance(port, "own", port.backends.machine))
-            door = port.chain("bal")
-            chains[door] = _external(port, f"goto {port.chain('own')}")
+        chains |= _balance(port, "loc", port.backends.local)
+    to_local = f"goto {port.chain('loc')}" if port.backends.local else "drop"
+    to_external = f"goto {port.chain('ext')}"
+    verdicts = {port.key(ip): to_local if internal_local else f"goto {port.chain('svc')}" for ip in addresses}
+    if is_exposed:
+        chains[port.chain("ext")] = _external(port, to_local if external_local else "")
+    # An address that is listed twice keeps its first meaning.
+    for ip in outside:
+        verdicts.setdefault(port.key(ip), to_external)
+    if balancers:
+        entry, balancer_chains = _load_balancer_chains(service, port, balancers, config.node_ip)
+        chains |= balancer_chains
         for ip in balancers:
-            entry, extra = _balancer_entry(port, _source_ranges(service), balancers, config.node_ip, door)
-            chains.update(extra)
-            live.setdefault(f"{ip} . {port.protocol} . {port.number}", f"goto {entry}")
-        if port.node_port:
-            nodes[f"{port.protocol} . {port.node_port}"] = f"goto {port.chain('ext')}"
-    seen = clients(config.family)
-    remembered = {name.replace("ep-", "aff-", 1): seen for name in chains if name.startswith("ep-")}
-    return Ruleset(chains, {SERVICE_IPS: live, NODE_PORTS: nodes}, hairpin, remembered)
+            verdicts.setdefault(port.key(ip), f"goto {entry}")
+    node_ports = {f"{port.protocol} . {port.node_port}": to_external} if port.node_port else {}
+    declaration = clients(config.family)
+    client_sets = {name.replace("ep-", "aff-", 1): declaration for name in chains if name.startswith("ep-")}
+    return Ruleset(chains, {SERVICE_IPS: verdicts, NODE_PORTS: node_ports}, hairpin, client_sets)
+
+
+def _load_balancer_chains(service: Object, port: _Port, balancers: list[str], node_ip: str) -> tuple[str, Chains]:
+    """The first chain for traffic to the load balancer's addresses, and the chains that only this traffic needs."""
+    target = port.chain("ext")
+    chains: Chains = {}
+    # A load balancer knows only machines, so the endpoints on this machine's other nodes count as local for it.
+    if service["spec"].get("externalTrafficPolicy") == "Local" and port.backends.machine != port.backends.local:
+        target = port.chain("bal")
+        chains = _balance(port, "own", port.backends.machine)
+        chains[target] = _external(port, f"goto {port.chain('own')}")
+    entry, source_filter = _filter_sources(port, _source_ranges(service), balancers, node_ip, target)
+    return entry, chains | source_filter
 
 
 def _hairpin(found: Backends, node: NodeView) -> frozenset[str]:
-    """Endpoints that may meet themselves here: not those of other nodes."""
-    endpoints = {*found.everywhere, *found.local}
-    return frozenset(f"{e.ip} . {e.ip}" for e in endpoints if e.node in ("", node.name))
+    """The elements for endpoints that may reach themselves through the Service here: not those of other nodes."""
+    here = ("", node.name)
+    return frozenset([f"{e.ip} . {e.ip}" for e in (*found.everywhere, *found.local) if e.node in here])
 
 
 def _is_free(ip: str, ranges: Iterable[Network]) -> bool:
@@ -242,12 +265,13 @@ def load_balancer_ips(service: Object, family: IPFamily = IPV4) -> list[str]:
 
 
 def _rejecting(port: _Port, addresses: Iterable[str]) -> Ruleset:
-    dead = {f"{ip} . {port.protocol} . {port.number}": f"goto {REJECT}" for ip in addresses}
+    """The rules of a port without endpoints: a client gets an error at once, and does not wait for a timeout."""
+    dead = {port.key(ip): f"goto {REJECT}" for ip in addresses}
     ports = {f"{port.protocol} . {port.node_port}": f"goto {REJECT}"} if port.node_port else {}
     return Ruleset(maps={DEAD_IPS: dead, DEAD_PORTS: ports})
 
 
-def _balance(port: _Port, prefix: str, endpoints: tuple[Endpoint, ...]) -> dict[str, tuple[str, ...]]:
+def _balance(port: _Port, prefix: str, endpoints: tuple[Endpoint, ...]) -> Chains:
     """Chains that send a connection to one of the endpoints, with equal probability."""
     chain, family = port.chain(prefix), port.family
     if port.affinity_s:
@@ -260,7 +284,8 @@ def _balance(port: _Port, prefix: str, endpoints: tuple[Endpoint, ...]) -> dict[
     return {chain: (f"meta l4proto {port.protocol} dnat {family.nft} to {choose}",)}
 
 
-def _balance_with_affinity(port: _Port, chain: str, endpoints: tuple[Endpoint, ...]) -> dict[str, tuple[str, ...]]:
+def _balance_with_affinity(port: _Port, chain: str, endpoints: tuple[Endpoint, ...]) -> Chains:
+    """Chains that send a returning client to its earlier endpoint, and a new one to any."""
     ip = port.family.nft
     names = [f"{port.name}_{e.ip.replace(':', '-')}/{e.port}" for e in endpoints]
     returning = [f"{ip} saddr @aff-{name} goto ep-{name}" for name in names]
@@ -302,10 +327,10 @@ def _source_ranges(service: Object) -> list[str] | None:
     return ranges
 
 
-def _balancer_entry(
-    port: _Port, allowed: list[str] | None, balancers: Iterable[str], node_ip: str, door: str
-) -> tuple[str, dict[str, tuple[str, ...]]]:
-    """The chain for load balancer addresses: `door`, with a filter in front if the Service restricts its clients.
+def _filter_sources(
+    port: _Port, allowed: list[str] | None, balancers: Iterable[str], node_ip: str, target: str
+) -> tuple[str, Chains]:
+    """The first chain for load balancer addresses: `target`, or a filter before it if only some clients are `allowed`.
 
     A node that has such an address itself uses it as its source address, so it is allowed whenever the node itself is.
     """
@@ -313,10 +338,10 @@ def _balancer_entry(
     ranges = set(family.of(allowed or ()))
     # Charts write 0.0.0.0/0 for "everybody", also in dual-stack Services.
     if allowed is None or any(cidr.endswith("/0") for cidr in ranges or allowed):
-        return door, {}
+        return target, {}
     chain = port.chain("lb")
     if not ranges:
         return chain, {chain: ("drop",)}
     if node_ip and any(within(node_ip, cidr) for cidr in ranges):
         ranges |= {f"{ip}/{family.bits}" for ip in balancers}
-    return chain, {chain: (f"{family.nft} saddr != {{ {', '.join(sorted(ranges))} }} drop", f"goto {door}")}
+    return chain, {chain: (f"{family.nft} saddr != {{ {', '.join(sorted(ranges))} }} drop", f"goto {target}")}

@@ -5,13 +5,14 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from kajitori.api.kinds.core import SERVICE
-from kajitori.api.meta import ObjectKey
+from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.kit.addresses import Network
 from kajitori.network.kernel.tables.ruleset import Ruleset
-from kajitori.network.proxy.endpoints import NodeView, count_ready
+from kajitori.network.proxy.endpoints import LargeBackends, NodeView, backends, count_ready
 from kajitori.network.proxy.rules import (
     Destination,
+    FindBackends,
     RuleConfig,
     Sender,
     compile_service,
@@ -23,6 +24,9 @@ from kajitori.network.sync.service_slices import ServiceSlices
 logger = logging.getLogger(__name__)
 
 Flows = Mapping[Destination, frozenset[Sender]]
+"""The endpoints that may serve each UDP destination."""
+SORTED_ENDPOINTS_MAX = 100
+"""The rules of a Service with no more endpoints are compiled from scratch, and so do not depend on its history."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +47,8 @@ class CompiledServices:
         self.rules: dict[ObjectKey, Ruleset] = {}
         self.checked: dict[ObjectKey, Checked] = {}
         self._udp: dict[ObjectKey, Flows] = {}
+        self._large: dict[ObjectKey, tuple[Object, LargeBackends]] = {}
+        """For each large Service, the version of it that was last compiled, and what is remembered of its endpoints."""
 
     def see_from(self, node: NodeView) -> None:
         """Compile for a node in another zone from now on. Call `update` for every Service after that."""
@@ -68,16 +74,30 @@ class CompiledServices:
         return changed
 
     def _compile(self, key: ObjectKey) -> Flows:
+        """Replace the Service's rules and health check. After an error it has neither."""
         self.rules.pop(key, None)
         self.checked.pop(key, None)
         service = self.services.get(key)
         if service is None:
+            self._large.pop(key, None)
             return {}
         slices = self.slices.of(key)
-        self.rules[key] = compile_service(service, slices, self.config)
+        find = self._finder(key, service, slices)
+        self.rules[key] = compile_service(service, slices, self.config, find)
         if port := health_check_port(service):
             self.checked[key] = Checked(port, count_ready(slices, self.config.node.name, self.config.family))
-        return udp_endpoints(service, slices, self.config)
+        return udp_endpoints(service, slices, self.config, find)
+
+    def _finder(self, key: ObjectKey, service: Object, slices: Iterable[Object]) -> FindBackends:
+        """The function that finds the Service's endpoints. For a large one, it remembers them."""
+        compiled_service, large = self._large.pop(key, (None, None))
+        if sum(len(each.get("endpoints") or ()) for each in slices) <= SORTED_ENDPOINTS_MAX:
+            return backends
+        # A changed Service starts afresh, or the endpoints of ports that it has lost would stay in memory.
+        if large is None or compiled_service is not service:
+            large = LargeBackends()
+        self._large[key] = service, large
+        return large.find
 
 
 def changed_destinations(before: Flows, now: Flows) -> dict[Destination, frozenset[Sender]]:
@@ -89,6 +109,7 @@ def changed_destinations(before: Flows, now: Flows) -> dict[Destination, frozens
     found = {}
     for destination in before.keys() | now.keys():
         old, new = before.get(destination, frozenset()), now.get(destination, frozenset())
-        if new and (old - new or not old):
+        has_lost_one, has_its_first = not old <= new, not old
+        if new and (has_lost_one or has_its_first):
             found[destination] = new
     return found

@@ -17,9 +17,9 @@ def spread(
     addresses: Collection[str], protocol: str, port: int, endpoints: Sequence[Endpoint], family: IPFamily
 ) -> Ruleset:
     """Rules that send each connection to one of the endpoints, with equal probability, or drop it without any."""
-    doors = [f"{ip} . {protocol} . {port}" for ip in addresses]
+    keys = [f"{ip} . {protocol} . {port}" for ip in addresses]
     if not endpoints:
-        return Ruleset(maps={SERVICE_IPS: dict.fromkeys(doors, "drop")})
+        return Ruleset(maps={SERVICE_IPS: dict.fromkeys(keys, "drop")})
     chain, table = f"any-{protocol}-{len(endpoints)}", ENDPOINTS[protocol]
     rule = f"dnat {family.nft} to {endpoint_key(family, protocol, len(endpoints))} map @{table}"
     targets = {
@@ -27,4 +27,4 @@ def spread(
         for ip in addresses
         for number, endpoint in enumerate(endpoints)
     }
-    return Ruleset({chain: (rule,)}, {SERVICE_IPS: dict.fromkeys(doors, f"goto {chain}"), table: targets})
+    return Ruleset({chain: (rule,)}, {SERVICE_IPS: dict.fromkeys(keys, f"goto {chain}"), table: targets})

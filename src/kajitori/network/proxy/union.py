@@ -4,13 +4,15 @@ of Services.
 If two Services claim the same key of a map, the first by name gets it, as in `ruleset.merge`.
 """
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Mapping
 from heapq import heappop, heappush
 from typing import Any, Generic, TypeVar
 
 from kajitori.network.kernel.tables.ruleset import Names, Ruleset
 
 Value = TypeVar("Value")
+
+_NOTHING = Ruleset()
 
 
 class _Claims(Generic[Value]):
@@ -23,6 +25,7 @@ class _Claims(Generic[Value]):
         """The claims behind the one that counts."""
 
     def add(self, owner: Any, key: str, value: Value) -> None:
+        """Record an owner's claim."""
         first = self._owners.get(key)
         if first is None or first == owner:
             self._owners[key], self.found[key] = owner, value
@@ -35,6 +38,7 @@ class _Claims(Generic[Value]):
             others.add(owner, value)
 
     def remove(self, owner: Any, key: str) -> None:
+        """Withdraw an owner's claim. If it was the one that counts, the next owner's does."""
         others = self._others.get(key)
         if self._owners[key] != owner:
             assert others is not None
@@ -63,11 +67,14 @@ class _Queue(Generic[Value]):
         self.claims[owner] = value
         heappush(self._order, owner)
         if len(self._order) > 2 * len(self.claims) + 8:
+            # Without this, an owner that claims and withdraws again and again would let the heap grow without bound.
             self._order = sorted(self.claims)
 
     def take_first(self) -> tuple[Any, Value]:
-        while (owner := heappop(self._order)) not in self.claims:
-            pass
+        """Remove the first owner's claim, and return the owner with the value."""
+        owner = heappop(self._order)
+        while owner not in self.claims:
+            owner = heappop(self._order)
         return owner, self.claims.pop(owner)
 
 
@@ -88,16 +95,16 @@ class Union:
 
     def put(self, owner: Hashable, rules: Ruleset | None) -> None:
         """Replace the owner's rules; None removes them."""
-        before = self._parts.get(owner)
-        if before == rules:
+        if self._parts.get(owner) == rules:
             return
-        if before is not None:
-            self.touched.add(before)
-            self._remove(owner, before)
-            del self._parts[owner]
+        before, after = self._parts.pop(owner, _NOTHING), rules or _NOTHING
+        # Only the difference is handled: one endpoint of a large Service changes a few of its thousands of elements.
+        removed, added = _without(before, after), _without(after, before)
+        self._remove(owner, removed)
+        self._add(owner, added)
+        self.touched.add(removed)
+        self.touched.add(added)
         if rules is not None:
-            self.touched.add(rules)
-            self._add(owner, rules)
             self._parts[owner] = rules
 
     def settle(self) -> None:
@@ -139,3 +146,19 @@ class Union:
                 self._elements[name].remove(owner, member)
         for name in rules.sets:
             self._sets.remove(owner, name)
+
+
+def _without(rules: Ruleset, other: Ruleset) -> Ruleset:
+    """The parts of `rules` that `other` lacks, or has with another content."""
+    if other is _NOTHING or rules is _NOTHING:
+        return rules
+    return Ruleset(
+        _differing(rules.chains, other.chains),
+        {name: _differing(entries, other.maps.get(name, {})) for name, entries in rules.maps.items()},
+        {name: members - other.elements.get(name, frozenset()) for name, members in rules.elements.items()},
+        _differing(rules.sets, other.sets),
+    )
+
+
+def _differing(entries: Mapping[str, Value], others: Mapping[str, Value]) -> dict[str, Value]:
+    return {key: value for key, value in entries.items() if others.get(key) != value}

@@ -327,9 +327,10 @@ def ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[tu
         if piece.get("addressType", "IPv4") == "FQDN":
             continue
         ports = [upstream.fixed_port] if upstream.fixed_port else _ports(piece, upstream.port_name)
-        for entry in piece.get("endpoints") or ():
-            if (entry.get("conditions") or {}).get("ready") is not False:
-                yield from ((ip, port) for ip in entry.get("addresses") or () for port in ports)
+        ready = [
+            each for each in piece.get("endpoints") or () if (each.get("conditions") or {}).get("ready") is not False
+        ]
+        yield from [(ip, port) for entry in ready for ip in entry.get("addresses") or () for port in ports]
 
 
 def _is_permitted(ip: str, upstream: Upstream) -> bool:

@@ -10,6 +10,7 @@ from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.parts import Parts
 from kajitori.network.envoy.resources.table import changed_keys, merged
 from kajitori.network.envoy.xds.encoding import encode_any
+from kajitori.network.envoy.xds.endpoint_encoding import encode_endpoints
 from kajitori.network.envoy.xds.route_encoding import RouteEncoder
 from kajitori.network.envoy.xds.stream import (
     CERTIFICATES,
@@ -119,7 +120,7 @@ class Feed:
                 present[name] = Item(resource, before.body, before.version, before.parts)
                 continue
             try:
-                body = self._routes.encode(resource) if kind == ROUTES else encode_any(resource)
+                body = self._encode(kind, resource)
             except KeyError as missing:
                 logger.error("%s is not updated (internal error): types.json lacks %s", name, missing)
                 continue
@@ -130,6 +131,11 @@ class Feed:
         if changed:
             self._mark_changed(kind, changed)
         return bool(changed)
+
+    def _encode(self, kind: str, resource: Resource) -> bytes:
+        if kind == ROUTES:
+            return self._routes.encode(resource)
+        return encode_endpoints(resource) if kind == ENDPOINTS else encode_any(resource)
 
     def _mark_changed(self, kind: str, names: list[str]) -> None:
         for stream in self._open_streams():

@@ -97,9 +97,11 @@ def merge(parts: Iterable[Ruleset]) -> Ruleset:
     for part in parts:
         chains.update(part.chains)
         for name, entries in part.maps.items():
-            target = maps.setdefault(name, {})
+            if name not in maps:
+                maps[name] = dict(entries)
+                continue
             for key, verdict in entries.items():
-                target.setdefault(key, verdict)
+                maps[name].setdefault(key, verdict)
         for name, members in part.elements.items():
             elements.setdefault(name, set()).update(members)
         sets.update(part.sets)
