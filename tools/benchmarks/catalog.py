@@ -32,6 +32,7 @@ BENCHMARKS = {
     "loops": Benchmark("overview:main", "CPU time of the controllers per workload, with default sizes"),
     "workloads": Benchmark("controlplane.workloads:main", "the same, with options"),
     "deployments": Benchmark("controlplane.deployments:main", "pods per second that Deployments create"),
+    "rollout": Benchmark("controlplane.rollout:main", "a rolling update behind a Service, compared with upstream"),
     "lifecycles": Benchmark("controlplane.lifecycles:main", "Jobs, rolling updates and namespace deletion"),
     "beside": Benchmark("controlplane.beside:main", "the last two, alternating with upstream's control plane"),
     "scale": Benchmark("controlplane.scale:main", "150,000 pods on 5,000 simulated nodes, with restarts"),

@@ -110,7 +110,7 @@ async def _measure(kubeconfig: Path, pids: Mapping[str, int], workload: str, siz
         application = Application(client, asyncio.sleep, workload, size, "shop")
         await application.install(service_type)
         await asyncio.sleep(2 * _SETTLE_S)
-        steps = {
+        steps: dict[str, Callable[[], Awaitable[int]]] = {
             "start": application.start,
             "rollout": application.roll_out,
             "drain": partial(application.drain, EVICTIONS),
