@@ -40,7 +40,7 @@ def test_pods_get_the_same_nodes_with_and_without_it(case, monkeypatch, tmp_path
     found = []
     for off in ((), ("node-states",)):
         monkeypatch.setattr("kajitori.kit.shortcuts.turned_off", lambda off=off: off)
-        with mock.patch.object(Profile, "judge", autospec=True, side_effect=Profile.judge) as judge:
+        with mock.patch.object(Profile, "run_filters", autospec=True, side_effect=Profile.run_filters) as judge:
             pods = simulated(experiment).pods
         found.append(([list(map(str, pods[each])) for each in ("name", "node", "scheduled_s")], judge.call_count))
     (short, calls), (plain, all_calls) = found

@@ -55,20 +55,25 @@ class SchedulingCore(SchedulerState):
         if key:
             attempt.group_result = key, "" if attempt.node else attempt.error or UNSCHEDULABLE
         # Without victims to choose from and without extenders, the result holds for all pods that are alike.
-        self._commit(attempt, for_all=not attempt.searched and opinions is None and not attempt.remedy.node)
+        holds_for_all = not attempt.searched and opinions is None and not attempt.remedy.node
+        self._commit(attempt, for_all=holds_for_all)
         return [attempt]
 
     def is_in_gang(self, pod: PodView) -> bool:
+        """Whether the pod is scheduled only together with others of its PodGroup."""
         key = pod_group_of(pod.document) if self.pod_groups else None
-        if key is None or not any(
-            isinstance(each, GangScheduling) for each in self.profiles[pod.scheduler].of(PreEnqueue)
-        ):
+        if key is None:
+            return False
+        plugins = self.profiles[pod.scheduler].of(PreEnqueue)
+        if not any(isinstance(each, GangScheduling) for each in plugins):
             return False
         group = self.cluster.objects(POD_GROUP).get(key)
         return group is None or min_count(group) > 0
 
     def _schedule_gang(self, first: PodView, key: ObjectKey, try_pod: Callable[[PodView], Attempt]) -> list[Attempt]:
-        group, members = self.cluster.objects(POD_GROUP).get(key), self.cluster.tracker(PodGroups).members[key]
+        """Try all pending pods of a gang, of which `first` came from the queue. Either enough are assumed, or none."""
+        group = self.cluster.objects(POD_GROUP).get(key)
+        members = self.cluster.tracker(PodGroups).members[key]
         if group is None:
             return [self.fail(first, f'the PodGroup "{key.name}" no longer exists')]
         pending = [uid for uid in members if not self.cluster.nodes.pod(uid)]
@@ -93,13 +98,15 @@ class SchedulingCore(SchedulerState):
 
     def confirm(self, uid: str) -> None:
         """Treat an assumed pod as bound. For callers without a watch that reports the binding."""
-        attempt, latest = self.placements.in_flight[uid], self.placements.assumed[uid]
+        attempt = self.placements.in_flight[uid]
+        latest = self.placements.assumed[uid]
         self.placements.finish(uid)
         self.put_pod({**latest, "spec": {**latest["spec"], "nodeName": attempt.node}}, latest)
 
     def forget(self, uid: str, error: str = "the binding was not written") -> bool:
         """Undo an assumption and retry the pod after its backoff. Returns whether the pod was assumed."""
-        assumed, record = self.placements.forget(uid), self.records.get(uid)
+        assumed = self.placements.forget(uid)
+        record = self.records.get(uid)
         if assumed and record:
             self.records.add(record._replace(time_s=self.clock.now(), result="error", message=error[:MESSAGE_MAX]))
         return assumed
@@ -130,6 +137,7 @@ class SchedulingCore(SchedulerState):
         try:
             attempt.decision = decision = profile.decide(pod, cluster, rng, opinions, lap, log)
             if decision.node:
+                # The node's resources are taken at once, or the next pod could get them before this binding is seen.
                 self.placements.assume(attempt)
                 lap("Reserve")
             else:
@@ -146,7 +154,12 @@ class SchedulingCore(SchedulerState):
         return attempt
 
     def _commit(self, attempt: Attempt, *, for_all: bool = False) -> None:
-        pod, decision, nominated = attempt.pod, attempt.decision, attempt.remedy.node
+        """Apply the attempt's result to the queue and the nominations, and record it.
+
+        With `for_all`, a rejection also sends back the waiting pods that are alike.
+        """
+        pod, decision = attempt.pod, attempt.decision
+        nominated = attempt.remedy.node  # None keeps the pod's nomination, and "" ends it
         if attempt.error:
             self.placements.vacate(pod.uid)
             self.queue.failed_with_error(pod)
@@ -163,6 +176,7 @@ class SchedulingCore(SchedulerState):
             self.records.add(self.record_of(attempt))
 
     def record_of(self, attempt: Attempt) -> DecisionRecord:
+        """What `kajitori why` and the decision log show of an attempt."""
         pod, decision, remedy = attempt.pod, attempt.decision, attempt.remedy
         result: Result = "error" if attempt.error else "scheduled" if decision.node else "unschedulable"
         return DecisionRecord(
@@ -171,7 +185,7 @@ class SchedulingCore(SchedulerState):
             pod.name,
             pod.uid,
             pod.scheduler,
-            attempt.tries[0],
+            attempt.tries.count_so_far,
             result,
             decision.node or remedy.node or "",
             "" if decision.node else attempt.message[:MESSAGE_MAX],

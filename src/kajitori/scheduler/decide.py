@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 import numpy as np
 
+from kajitori.kit.renamed import renamed_parameters
 from kajitori.scheduler.extender import ExtenderResults
 from kajitori.scheduler.feasibility.filtering import Filters, Rejected, Verdict, unschedulable
 from kajitori.scheduler.framework import (
@@ -52,6 +53,7 @@ Steps = Mapping[type[Plugin], Sequence[Plugin]]
 
 
 def by_step(plugins: Iterable[Plugin]) -> Steps:
+    """The plugins that take part in each of the STEPS."""
     found = list(plugins)
     return {step: [plugin for plugin in found if isinstance(plugin, step)] for step in STEPS}
 
@@ -70,7 +72,8 @@ class Profile:
         steps: Steps | None = None,
         tie_break: TieBreak | None = None,
     ) -> None:
-        usual = [] if None not in (filters, scores, steps) else [kind() for kind in PLUGINS]
+        needs_defaults = filters is None or scores is None or steps is None
+        usual = [kind() for kind in PLUGINS] if needs_defaults else []
         self.filters = [p for p in usual if isinstance(p, Filter)] if filters is None else list(filters)
         self.scores = [p for p in usual if isinstance(p, Score)] if scores is None else list(scores)
         self._steps = by_step(usual) if steps is None else steps
@@ -133,18 +136,20 @@ class Profile:
     def _names(self) -> set[str]:
         return {plugin.name for plugin in self.plugins()}
 
+    @renamed_parameters(opinions="extenders", lap="step_done", log="score_log")
     def decide(
         self,
         pod: PodView,
         cluster: Cluster,
         rng: random.Random,
-        opinions: ExtenderResults | None = None,
-        lap: Callable[[str], None] = lambda _: None,
-        log: ScoreLog | None = None,
+        extenders: ExtenderResults | None = None,
+        step_done: Callable[[str], None] = lambda _: None,
+        score_log: ScoreLog | None = None,
     ) -> Decision:
-        """Choose the best node. `opinions` are the extenders' responses. Raises PluginError.
+        """Choose the best node for a pod, or say why none fits. Raises PluginError.
 
-        `lap` is called with the name of each extension point when it is done.
+        `rng` breaks ties. `extenders` are the responses of external filter and score services, if any are configured.
+        `step_done` times each step for the metrics, and `score_log` gets the scores for the debug log.
         """
         nodes = cluster.nodes
         if not len(nodes):
@@ -152,25 +157,26 @@ class Profile:
 
         # Filter: find the nodes that fit the pod.
         try:
-            verdict = self.judge(pod, cluster, prefers_nominated=opinions is None)
-        except Rejected as rejection:
-            return _outright(rejection, len(nodes))
-        lap("Filter")
-        if opinions is not None:
-            verdict.heed(opinions, nodes)
+            verdict = self.run_filters(pod, cluster, prefers_nominated=extenders is None)
+        except Rejected as rejection:  # no node can help, for example because the pod's claim does not exist
+            return _rejected_everywhere(rejection, len(nodes))
+        step_done("Filter")
+        if extenders is not None:
+            verdict.keep_accepted(extenders, nodes)
         feasible = int(np.count_nonzero(verdict.feasible))
         if not feasible:
             decision = unschedulable(pod, cluster, verdict)
-            return replace(decision, victims=opinions.victims) if opinions else decision
+            return replace(decision, victims=extenders.victims) if extenders else decision
 
-        # A pod that has preempted others takes the node that they left.
+        # A pod that has preempted others was nominated for the node that they left. It takes that node if it fits.
         nominated = cluster.nominated.of(pod.uid)
-        if nominated and (row := nodes.row(nominated.node)) is not None and verdict.feasible[row]:
+        row = nodes.row(nominated.node) if nominated else None
+        if nominated and row is not None and verdict.feasible[row]:
             return Decision(nominated.node, feasible=feasible, rejections=verdict.rejections())
 
-        # Score: rank those nodes, and select the first.
-        ranking = self._prioritize_nodes(pod, cluster, verdict, feasible, rng, opinions, log)
-        lap("Score")
+        # Score: rank the feasible nodes, and select the first.
+        ranking = self._prioritize_nodes(pod, cluster, verdict, feasible, rng, extenders, score_log)
+        step_done("Score")
         return Decision(ranking.nodes[0], feasible=feasible, rejections=verdict.rejections(), ranking=ranking)
 
     def _prioritize_nodes(
@@ -180,12 +186,13 @@ class Profile:
         verdict: Verdict,
         feasible: int,
         rng: random.Random,
-        opinions: ExtenderResults | None,
-        log: ScoreLog | None,
+        extenders: ExtenderResults | None,
+        score_log: ScoreLog | None,
     ) -> Ranking:
-        extenders = opinions.scores if opinions else {}
+        """Rank the feasible nodes by the weighted scores of all plugins and extenders."""
+        scores = extenders.scores if extenders else {}
         try:
-            return self._scorer.rank(pod, cluster, verdict.feasible, rng, extenders, log if feasible > 1 else None)
+            return self._scorer.rank(pod, cluster, verdict.feasible, rng, scores, score_log if feasible > 1 else None)
         except PluginError:
             if feasible > 1:
                 raise
@@ -195,7 +202,7 @@ class Profile:
     def best_node(self, pod: PodView, cluster: Cluster, among: Mask | None = None) -> str:
         """The node that `decide` chooses for a pod without a nomination; empty if none fits. Raises PluginError."""
         try:
-            feasible = self.judge(pod, cluster).feasible
+            feasible = self.run_filters(pod, cluster).feasible
         except Rejected:
             return ""
         if among is not None:
@@ -208,22 +215,25 @@ class Profile:
         A cluster's only node needs no score, and gets 0.
         """
         try:
-            feasible = self.judge(pod, cluster).feasible
+            feasible = self.run_filters(pod, cluster).feasible
         except Rejected:
             return [-np.inf] * cluster.nodes.rows, []
         needs_scores = cluster.nodes.rows > 1 and np.count_nonzero(feasible)
         parts = self._scorer.weighted(pod, cluster, feasible) if needs_scores else {}
         return np.where(feasible, sum(parts.values()), -np.inf).tolist(), list(parts)
 
-    def judge(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:
+    def run_filters(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:
         """Begin an attempt: apply every filter to every node. Raises Rejected and PluginError."""
         pod.state = {}
         return self.filtering.run(pod, cluster, prefers_nominated=prefers_nominated)
 
+    judge = run_filters
+    """The name in earlier releases."""
+
     def feasible_nodes(self, pod: PodView, cluster: Cluster) -> list[str]:
         """Names of the nodes that every filter accepts."""
         try:
-            feasible = self.judge(pod, cluster).feasible
+            feasible = self.run_filters(pod, cluster).feasible
         except Rejected:
             return []
         return [cluster.nodes.names[row] for row in np.flatnonzero(feasible).tolist()]
@@ -254,7 +264,8 @@ class Profile:
         return Remedy(", ".join(filter(None, messages)), node)
 
 
-def _outright(rejection: Rejected, nodes: int) -> Decision:
+def _rejected_everywhere(rejection: Rejected, nodes: int) -> Decision:
+    """The decision for a pod that a plugin has rejected without looking at any node."""
     plugin = rejection.plugin
     return Decision(
         message=f"0/{nodes} nodes are available: {rejection.why}.",

@@ -22,7 +22,7 @@ from kajitori.scheduler.framework import (
 from kajitori.scheduler.model.cluster import Change, Cluster, Event
 from kajitori.scheduler.model.nominations import Nomination
 from kajitori.scheduler.model.pod_view import PodView
-from kajitori.scheduler.queueing.queue import SchedulingQueue
+from kajitori.scheduler.queueing.queue import FIRST_TRY, SchedulingQueue, Tries
 from kajitori.scheduler.results.records import Rejection
 
 _UNDECIDED, _NO_REMEDY = Decision(), Remedy()
@@ -36,8 +36,7 @@ class Attempt:
     profile: Profile
     began_s: float
     """When the attempt began (monotonic)."""
-    tries: tuple[int, float] = (1, 0.0)
-    """The number of this attempt, and the seconds that the pod has been in the queue."""
+    tries: Tries = FIRST_TRY
     decision: Decision = _UNDECIDED
     remedy: Remedy = _NO_REMEDY
     """The result of the PostFilter plugins. The caller evicts its victims."""

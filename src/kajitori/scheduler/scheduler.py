@@ -184,12 +184,15 @@ class Scheduler:
             self._schedule(pod, opinions)
 
     def _schedule(self, pod: PodView, opinions: ExtenderResults | None = None) -> None:
+        """Decide about a pod from the queue, and start the writes that follow."""
         log = self._score_log(pod) if scores_log.isEnabledFor(logging.DEBUG) else None
         for attempt in self.core.schedule(pod, opinions, self._metrics.stopwatch(pod.scheduler), log):
+            # Many nodes, and a search for victims, take as long as several plain decisions.
             self._effort += 1 + len(self._cluster.nodes) // 2500 + attempt.searched // 8
             self._carry_out(attempt)
 
     def _carry_out(self, attempt: Attempt) -> None:
+        """Start a task that writes the attempt's result, so that the next decision need not wait for the server."""
         pod = attempt.pod
         if attempt.group_result:
             self._start(self._report_group(attempt, *attempt.group_result))
@@ -211,14 +214,17 @@ class Scheduler:
         names, who = self._cluster.nodes.names, f'pod="{pod.namespace}/{pod.name}"'
 
         def log(plugin: str, scores: Scores) -> None:
-            what = f'Plugin scored node for pod {who} plugin="{plugin}"' if plugin else ""
-            what = what or f"Calculated node's final score for pod {who}"
+            if plugin:
+                what = f'Plugin scored node for pod {who} plugin="{plugin}"'
+            else:
+                what = f"Calculated node's final score for pod {who}"
             for row in np.flatnonzero(np.isfinite(scores)).tolist():
                 scores_log.debug('%s node="%s" score=%d', what, names[row], scores[row])
 
         return log
 
     def _start(self, work: Coroutine[Any, Any, None], *, counts: bool = True) -> asyncio.Task[None]:
+        """Run the work as a task that ends with the scheduler. One that `counts` takes one of the WRITES_AT_ONCE."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
         if counts:
@@ -239,7 +245,9 @@ class Scheduler:
             task.cancel()
 
     async def _bind(self, attempt: Attempt) -> None:
-        pod, lap = attempt.pod, self._metrics.stopwatch(attempt.pod.scheduler)
+        """Bind an assumed pod to its node. If that fails, the pod gives up its place and returns to the queue."""
+        pod = attempt.pod
+        lap = self._metrics.stopwatch(pod.scheduler)
         try:
             if attempt.waits:
                 await self._announce(pod, attempt.node)
@@ -266,13 +274,14 @@ class Scheduler:
         self.core.placements.finish(pod.uid)
         self._reporters[pod.scheduler].scheduled(pod, attempt.node)
         self._metrics.attempted("scheduled", pod.scheduler, attempt.began_s)
-        self._metrics.bound(*attempt.tries)
+        self._metrics.bound(attempt.tries.count_so_far, attempt.tries.waited_s)
 
     async def _not_bound(self, attempt: Attempt, message: str, reason: str) -> None:
         if self._forget(attempt, message):
             await self._report(attempt.pod, message, reason)
 
     def _forget(self, attempt: Attempt, message: str = "the binding was not written") -> bool:
+        """Undo the attempt's assumption. Returns whether the pod was still assumed."""
         self._bindings.pop(attempt.pod.uid, None)
         assumed = self.core.forget(attempt.pod.uid, message)
         if assumed:
@@ -288,6 +297,7 @@ class Scheduler:
             logger.info("failed to write the nominated node of pod %s/%s: %s", pod.namespace, pod.name, error)
 
     async def _reject(self, attempt: Attempt) -> None:
+        """Report that a pod fits nowhere, and carry out the remedy, which is usually a preemption."""
         pod, remedy = attempt.pod, attempt.remedy
         await self._report(pod, attempt.message, UNSCHEDULABLE)
         try:
@@ -303,7 +313,8 @@ class Scheduler:
 
     def _take_back(self, attempt: Attempt) -> list[PodView]:
         """Return the victims that must be deleted. The others, whose binding has not begun, return to the queue."""
-        deleted, pod = [], attempt.pod
+        pod = attempt.pod
+        deleted = []
         for victim in attempt.remedy.victims:
             assumed = self.core.placements.in_flight.get(victim.uid)
             if assumed and not assumed.binder:
@@ -316,6 +327,7 @@ class Scheduler:
         return deleted
 
     async def _report_group(self, attempt: Attempt, key: ObjectKey, why: str) -> None:
+        """Write an attempt's result into the PodGroup's status. `why` is empty after a success."""
         reason = SCHEDULER_ERROR if attempt.error else UNSCHEDULABLE if why else "Scheduled"
         try:
             async with self._group_status:
@@ -325,6 +337,7 @@ class Scheduler:
             logger.info("failed to write the status of pod group %s: %s", key, error)
 
     async def _report(self, pod: PodView, message: str, reason: str) -> None:
+        """Write why a pod has no node, into its status and as an event."""
         nomination = self._cluster.nominated.get(pod.uid)
         try:
             async with self._handle.writes:

@@ -81,9 +81,9 @@ stops:
   title: {en: The scheduler chooses a node, ja: スケジューラーがノードを選ぶ}
   text:
     en: >-
-      The scheduler watches for pods without a node. It **filters** out the nodes that cannot run the pod, and **scores** the rest. `verdict.feasible` is an array with one Boolean for each node. The caller sends the winner to the API server as a **Binding**, which sets `spec.nodeName`.
+      The scheduler watches for pods without a node. It **filters** out the nodes that cannot run the pod, and **scores** the rest. `verdict` is the result of the filters: `verdict.feasible` is an array with one Boolean, in one `row`, for each node. A `Decision` without a node says why there is none, and `wakes_on` names the changes that make another attempt worthwhile. The caller sends the winner to the API server as a **Binding**, which sets `spec.nodeName`.
     ja: >-
-      スケジューラーは、ノードが未定のPodをwatchしています。実行できないノードを**フィルター**で除き、残りに**スコア**を付けます。`verdict.feasible`は、ノードごとの真偽値の配列です。呼び出し元が結果を**Binding**としてAPIサーバーに送ると、`spec.nodeName`が設定されます。
+      スケジューラーは、ノードが未定のPodをwatchしています。実行できないノードを**フィルター**で除き、残りに**スコア**を付けます。`verdict`はフィルターの結果で、`verdict.feasible`はノードごとに1行（`row`）の真偽値を持つ配列です。ノードが決まらなかった`Decision`には、その理由と、再試行のきっかけになる変更（`wakes_on`）が入ります。呼び出し元が結果を**Binding**としてAPIサーバーに送ると、`spec.nodeName`が設定されます。
 - name: kubelet
   function: kubelet/pods/lifecycle.py:_compute_pod_actions
   upstream: {file: pkg/kubelet/kuberuntime/kuberuntime_manager.go, function: computePodActions}

@@ -42,11 +42,14 @@ class Verdict:
     opinions: ExtenderResults | None = None
     """The responses of extenders, if they rejected a node."""
 
-    def heed(self, opinions: ExtenderResults, nodes: NodeTable) -> None:
+    def keep_accepted(self, opinions: ExtenderResults, nodes: NodeTable) -> None:
         """Keep only nodes that the extenders accept."""
         kept = self.feasible & nodes.mask_of(opinions.kept)
         if (kept != self.feasible).any():
             self.opinions, self.feasible = opinions, kept
+
+    heed = keep_accepted
+    """The name in earlier releases."""
 
     def rejected(self) -> Mask:
         """The nodes that a filter rejected. Those that the pod did not name were not checked at all."""

@@ -25,12 +25,13 @@ from collections.abc import Callable, Container, Hashable
 from dataclasses import dataclass
 from functools import partial
 from math import floor, inf
+from typing import NamedTuple
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
 from kajitori.scheduler.framework import Change, Event, Filter
 from kajitori.scheduler.model.pod_view import PodView
-from kajitori.scheduler.queueing.waiting_group import Order, WaitingGroup
+from kajitori.scheduler.queueing.waiting_group import Order, Turn, WaitingGroup
 
 BACKOFF = Backoff(initial_s=1.0, max_s=10.0)
 UNSCHEDULABLE_MAX_S = 300.0
@@ -49,6 +50,23 @@ Helps = Callable[[PodView, tuple[Filter, ...], Event], bool]
 """Whether an event may help a pod that these plugins rejected."""
 Alike = Callable[[PodView, tuple[Filter, ...]], Hashable | None]
 """A key shared by pods that the same events help; None for a pod that is like no other."""
+
+
+class _BackoffEntry(NamedTuple):
+    window: int
+    """The end of the backoff, in units of WINDOW_S."""
+    order: Order
+    uid: str
+
+
+class Tries(NamedTuple):
+    count_so_far: int
+    """The attempts for a pod, the current one included."""
+    waited_s: float
+    """The time since it entered the queue."""
+
+
+FIRST_TRY = Tries(1, 0.0)
 
 
 @dataclass(slots=True)
@@ -105,10 +123,10 @@ class SchedulingQueue:
         self._share = share
         self._unschedulable_max_s = unschedulable_max_s
         self._known: dict[str, _QueuedPod] = {}
-        self._ready: dict[Hashable, list[tuple[Order, str]]] = {}
+        self._ready: dict[Hashable, list[Turn]] = {}
         """A heap per tenant. Entries of pods that are no longer ready are skipped."""
         self._is_ready: set[str] = set()
-        self._backing_off: list[tuple[float, Order, str]] = []
+        self._backing_off: list[_BackoffEntry] = []
         """A heap by the end of the backoff. Entries of pods that are not in `_is_backing_off` are skipped."""
         self._is_backing_off: set[str] = set()
         """The pods in backoff that may be popped early."""
@@ -134,11 +152,12 @@ class SchedulingQueue:
         return uid in self._known
 
     def pod(self, uid: str) -> PodView | None:
+        """The latest version of a known pod, in whatever state; None for any other."""
         waiting = self._known.get(uid)
         return waiting.pod if waiting else None
 
     def close(self) -> None:
-        """Stop handing out pods."""
+        """Cancel all timers, so that no waiting pod becomes ready by itself any more."""
         for timers in (self._timers, self._alarms):
             for timer in timers.values():
                 timer.cancel()
@@ -159,10 +178,10 @@ class SchedulingQueue:
         uids = self._is_ready | self._unschedulable | self._timers.keys()
         return [self._known[uid].pod for uid in uids]
 
-    def attempts(self, uid: str) -> tuple[int, float]:
-        """The number of attempts for the pod, this one included, and the seconds since it began to wait."""
+    def attempts(self, uid: str) -> Tries:
+        """How often the pod has been tried, and how long it has waited."""
         waiting = self._known.get(uid)
-        return (waiting.attempts + 1, self._clock.monotonic() - waiting.since_s) if waiting else (1, 0.0)
+        return Tries(waiting.attempts + 1, self._clock.monotonic() - waiting.since_s) if waiting else FIRST_TRY
 
     def rejecting(self) -> Counter[tuple[str, str]]:
         """The number of unschedulable pods by rejecting plugin and by the name of the pods' scheduler."""
@@ -204,27 +223,39 @@ class SchedulingQueue:
             self._missed |= event.change
         if self._keeps_order and event.change & _FREES_CAPACITY:
             self._releases += 1
-            while self._backing_off:
-                if (uid := heapq.heappop(self._backing_off)[2]) in self._is_backing_off:
-                    self._make_ready(uid, event.name)
+            self._end_all_backoffs(event.name)
         if not self._groups:
             return
-        for key, group in [each for each in self._groups.items() if each[0] not in but]:
-            waiting = self._known[next(reversed(group.members))]
-            if waiting.wakes_on & event.change and (
-                waiting.gated or self._helps(waiting.pod, waiting.rejected_by, event)
-            ):
+        for key, group in list(self._groups.items()):  # a copy, because a release can end a group
+            if key not in but and self._may_help(event, group):
                 group.wake(event.name)
                 self._release(key)
 
+    def _end_all_backoffs(self, event: str) -> None:
+        while self._backing_off:
+            uid = heapq.heappop(self._backing_off).uid
+            if uid in self._is_backing_off:
+                self._make_ready(uid, event)
+
+    def _may_help(self, event: Event, group: WaitingGroup) -> bool:
+        """Whether an event may help the pods of a group. They are alike, so the newest stands for all."""
+        waiting = self._known[next(reversed(group.members))]
+        if not waiting.wakes_on & event.change:
+            return False
+        return waiting.gated or self._helps(waiting.pod, waiting.rejected_by, event)
+
     def _release(self, key: Hashable) -> None:
         """Requeue the next pod of a woken group, unless one is on its way already."""
-        while key not in self._released and (group := self._groups.get(key)) and (uid := group.release()):
+        while key not in self._released and key in self._groups:
+            group = self._groups[key]
+            uid = group.release()
+            if not uid:
+                return
             self._retry(uid, group.event)
-            if uid in self._unschedulable:  # gated
-                if key == uid:
-                    return
-            elif key != uid:
+            if key == uid:
+                return  # the pod is a group of its own; if its gate has put it back, this loop would never end
+            is_gated = uid in self._unschedulable
+            if not is_gated:
                 self._released[key] = uid
 
     def separate_from_group(self, uid: str) -> None:
@@ -285,19 +316,27 @@ class SchedulingQueue:
             self._make_ready(uid, "ForceActivate")
 
     def _next(self) -> str:
+        """The uid of the next pod: an active one, or else the first that may leave its backoff early; "" for none."""
+        return self._next_active() or self._next_from_backoff()
+
+    def _next_active(self) -> str:
+        """The first active pod of the tenant with the smallest share."""
         for tenant, heap in list(self._ready.items()):
-            while heap and heap[0][1] not in self._is_ready:
+            while heap and heap[0].uid not in self._is_ready:
                 heapq.heappop(heap)
             if not heap:
                 del self._ready[tenant]
-        if len(self._ready) > 1:
+        if not self._ready:
+            return ""
+        if len(self._ready) == 1:
+            (tenant,) = self._ready  # its share need not be computed
+        else:
             tenant = min(self._ready, key=lambda each: (self._share(each), self._ready[each][0]))
-        elif self._ready:
-            tenant = next(iter(self._ready))
-        if self._ready:
-            return heapq.heappop(self._ready[tenant])[1]
+        return heapq.heappop(self._ready[tenant]).uid
+
+    def _next_from_backoff(self) -> str:
         while self._backing_off:
-            _, _, uid = heapq.heappop(self._backing_off)
+            uid = heapq.heappop(self._backing_off).uid
             if uid in self._is_backing_off:
                 self._make_ready(uid, "PopFromBackoffQ")
                 if uid in self._is_ready:
@@ -317,7 +356,9 @@ class SchedulingQueue:
         if waiting is None or before is None:
             return
         waiting.wakes_on, waiting.rejected_by = wakes_on, rejected_by
-        key, missed = self._key_of(waiting), pod.uid == self._deciding and self._missed & wakes_on
+        key = self._key_of(waiting)
+        # A change during the attempt found the pod in flight. Without a retry, that wakeup would be lost.
+        missed = pod.uid == self._deciding and bool(self._missed & wakes_on)
         if for_all and not missed and (following := self._released.pop(key, None)):
             # The others count as tried too, so the pod keeps its place among them.
             waiting.order = before
@@ -336,6 +377,7 @@ class SchedulingQueue:
             self._retry(pod.uid, "ScheduleAttemptFailure")
 
     def _failed(self, pod: PodView, *, error: bool) -> _QueuedPod | None:
+        """Count a failed attempt, and start the backoff. Returns the pod's entry; None if it was removed meanwhile."""
         waiting = self._known.get(pod.uid)
         if waiting is not None:
             self._detach_from_wakeup(pod.uid)
@@ -354,7 +396,8 @@ class SchedulingQueue:
         return self._rank(pod), self._clock.monotonic(), self._sequence
 
     def _detach_from_wakeup(self, uid: str) -> None:
-        """The pod is tried, changed or removed. If a woken group had released it, release the group's next pod."""
+        """Release the next pod of a woken group, if this one was the last that it released. Call it when the pod is
+        tried, changed or removed, or the others would wait for the next event."""
         waiting = self._known.get(uid)
         if waiting and self._released.get(waiting.group) == uid:
             del self._released[waiting.group]
@@ -384,22 +427,27 @@ class SchedulingQueue:
             del self._groups[key]
 
     def _key_of(self, waiting: _QueuedPod) -> Hashable:
+        """The key of the group in which an unschedulable pod waits. A pod that is like no other has its uid."""
         alike = self._alike(waiting.pod, waiting.rejected_by)
         return waiting.pod.uid if alike is None else (waiting.wakes_on, self._tenant(waiting.pod), alike)
 
     def _mark_unschedulable(self, uid: str, key: Hashable) -> None:
+        """Put the pod into a group, and start the timeout after which it is retried in any case."""
         self._unschedulable.add(uid)
         self._group(uid, key)
         waiting = self._known[uid]
-        if waiting.wakes_on and self._unschedulable_max_s < inf and self.times_out(waiting.rejected_by):
+        has_timeout = self._unschedulable_max_s < inf
+        if waiting.wakes_on and has_timeout and self.times_out(waiting.rejected_by):
             retry = partial(self._retry, uid, "UnschedulableTimeout")
             self._timers[uid] = self._clock.call_later(self._unschedulable_max_s, retry)
 
     def _retry(self, uid: str, event: str) -> None:
+        """Make the pod active, at once or after the rest of its backoff."""
         self._dequeue(uid)
         waiting = self._known[uid]
         delay_s = waiting.not_before_s - self._clock.monotonic()
-        if delay_s <= 0 or (waiting.releases < self._releases and not waiting.errors):
+        is_capacity_freed = waiting.releases < self._releases and not waiting.errors
+        if delay_s <= 0 or is_capacity_freed:
             self._make_ready(uid, event)
             return
         self.incoming["backoff", event] += 1
@@ -412,11 +460,12 @@ class SchedulingQueue:
     def _push_backoff(self, uid: str, waiting: _QueuedPod) -> None:
         if len(self._backing_off) > 2 * len(self._known) + 64:
             # Drops the entries of pods whose back-off has ended.
-            self._backing_off = [entry for entry in self._backing_off if entry[2] in self._is_backing_off]
+            self._backing_off = [entry for entry in self._backing_off if entry.uid in self._is_backing_off]
             heapq.heapify(self._backing_off)
-        heapq.heappush(self._backing_off, (floor(waiting.not_before_s / WINDOW_S), waiting.order, uid))
+        heapq.heappush(self._backing_off, _BackoffEntry(floor(waiting.not_before_s / WINDOW_S), waiting.order, uid))
 
     def _make_ready(self, uid: str, event: str) -> None:
+        """Make the pod active, unless its gate holds it back. `event` is the cause, for the metrics."""
         self._dequeue(uid)
         waiting = self._known[uid]
         held = self._gate(waiting.pod)
@@ -428,6 +477,6 @@ class SchedulingQueue:
             self.incoming["gated", event] += 1
             return
         self._is_ready.add(uid)
-        heapq.heappush(self._ready.setdefault(self._tenant(waiting.pod), []), (waiting.order, uid))
+        heapq.heappush(self._ready.setdefault(self._tenant(waiting.pod), []), Turn(waiting.order, uid))
         self.incoming["active", event] += 1
         self._wakeup.set()

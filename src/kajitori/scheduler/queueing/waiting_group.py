@@ -4,32 +4,48 @@ If thousands of pods wait for the capacity that one pod frees, the work is that 
 """
 
 import heapq
+from typing import NamedTuple
 
 Order = tuple[float, float, int]
 """A pod's rank, the time since which it has waited (monotonic), and a sequence number; the smaller tuple is first."""
 
 
+class Turn(NamedTuple):
+    """A pod's entry in a heap."""
+
+    order: Order
+    uid: str
+
+
 class WaitingGroup:
+    """The heaps keep the entries of pods that have left `members`, and skip them when they come up."""
+
     def __init__(self) -> None:
         self.members: dict[str, Order] = {}
         self.event = ""
         """The name of the event that woke the group last."""
         self._awake = False
-        self._heap: list[tuple[Order, str]] = []
-        self._late: list[tuple[Order, str]] = []
+        self._heap: list[Turn] = []
+        self._late: list[Turn] = []
         """Pods that joined while the group was awake: the event that woke it is older than their last attempt."""
 
     def add(self, uid: str, order: Order) -> None:
+        """Add a pod, which waits for the next event."""
         self.members[uid] = order
         if len(self._heap) + len(self._late) > 2 * len(self.members) + 64:
-            self._heap, self._late = (sorted(set(filter(self._is_current, each))) for each in (self._heap, self._late))
-        heapq.heappush(self._late if self._awake else self._heap, (order, uid))
+            # Without this, pods that come and go would let the heaps grow without bound. A sorted list is a heap.
+            self._heap = sorted(set(filter(self._is_current, self._heap)))
+            self._late = sorted(set(filter(self._is_current, self._late)))
+        heapq.heappush(self._late if self._awake else self._heap, Turn(order, uid))
 
     def wake(self, event: str) -> None:
+        """Let `release` return each of the present members once."""
         self.sleep()
-        self._awake, self.event = True, event
+        self._awake = True
+        self.event = event
 
     def sleep(self) -> None:
+        """Let all members wait for the next event."""
         self._awake = False
         while self._late:
             heapq.heappush(self._heap, self._late.pop())
@@ -37,10 +53,11 @@ class WaitingGroup:
     def release(self) -> str:
         """The UID of the first pod that the last event may help; empty if there is none."""
         while self._awake and self._heap:
-            if self._is_current(entry := heapq.heappop(self._heap)):
-                return entry[1]
+            turn = heapq.heappop(self._heap)
+            if self._is_current(turn):
+                return turn.uid
         self.sleep()
         return ""
 
-    def _is_current(self, entry: tuple[Order, str]) -> bool:
-        return self.members.get(entry[1]) == entry[0]
+    def _is_current(self, turn: Turn) -> bool:
+        return self.members.get(turn.uid) == turn.order
