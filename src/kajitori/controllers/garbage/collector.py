@@ -90,12 +90,13 @@ class GarbageCollector(Loop[Uid]):
         await self._drop_finalizer(node, ORPHAN)
 
     async def _wait_for_dependents(self, node: Node) -> None:
-        blocking = self.graph.blocking(node.uid)
-        if not blocking:
+        """Let an owner in foreground deletion go once nothing blocks it.
+
+        This runs after each of its dependents has gone, so it must not visit them all. They were queued when the
+        deletion began.
+        """
+        if not self.graph.is_blocked(node.uid):
             await self._drop_finalizer(node, FOREGROUND)
-        for dependent in blocking:
-            if not dependent.waits_for_dependents:
-                self.queue.add(dependent.uid)
 
     async def _collect(self, node: Node) -> None:
         if self._is_held(node):

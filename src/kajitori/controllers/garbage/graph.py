@@ -90,9 +90,10 @@ class Graph:
     def dependents(self, uid: Uid) -> list[Node]:
         return [self._nodes[d] for d in sorted(self._dependents.get(uid, ())) if d in self._nodes]
 
-    def blocking(self, uid: Uid) -> list[Node]:
-        """Dependents that must be gone before the foreground deletion of their owner can finish."""
-        return [d for d in self.dependents(uid) if any(o.uid == uid and o.blocks for o in d.owners)]
+    def is_blocked(self, uid: Uid) -> bool:
+        """Whether an owner has a dependent that must be gone before its foreground deletion can finish."""
+        dependents = filter(None, map(self._nodes.get, self._dependents.get(uid, ())))
+        return any(owner.uid == uid and owner.blocks for each in dependents for owner in each.owners)
 
     def put(self, node: Node) -> set[Uid]:
         """Add or replace a node; returns the objects to check."""
