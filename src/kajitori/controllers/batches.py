@@ -32,7 +32,7 @@ async def all_at_once(acts: Sequence[Awaitable[Any]]) -> Exception | None:
 
 
 async def _outcomes(acts: Sequence[Awaitable[Any]]) -> list[Any]:
-    """Results and errors. Most rounds have one write or none, and these need no task."""
+    """Await all at once, and return the result or the error of each. A single one, the usual case, gets no task."""
     if len(acts) > 1:
         return await asyncio.gather(*acts, return_exceptions=True)
     try:
@@ -42,6 +42,7 @@ async def _outcomes(acts: Sequence[Awaitable[Any]]) -> list[Any]:
 
 
 def _errors(results: Sequence[Any]) -> list[Exception]:
+    """The errors among the results. A cancellation is raised instead, so that the controller can stop."""
     for result in results:
         if isinstance(result, BaseException) and not isinstance(result, Exception):
             raise result

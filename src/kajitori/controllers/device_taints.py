@@ -123,6 +123,7 @@ class DeviceTaintEvictionController(Controller):
         return None
 
     async def _report(self, resource: Resource, key: ObjectKey) -> float | None:
+        """Write a DeviceTaintRule's eviction condition. Returns the seconds until it is to be written again."""
         if (rule := self.context.get(resource, key)) is None:
             self._evicted.pop(key, None)
             return None
@@ -141,6 +142,7 @@ class DeviceTaintEvictionController(Controller):
         return STATUS_PERIOD_S if condition["status"] == "True" else None
 
     def _impact(self, rule: Object) -> Impact:
+        """The pods and devices that a rule affects, counted as if its effect were NoExecute."""
         evicting = {**rule, "spec": {**rule["spec"], "taint": {**rule["spec"]["taint"], "effect": "NoExecute"}}}
         pods = filter(_is_running, filter(None, map(self.pods.get, self._pods_of_rule(rule))))
         pending = [key_of(pod) for pod in pods if _rule_due_s(evicting, self._devices_of(pod), 0.0) is not None]

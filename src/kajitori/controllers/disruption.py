@@ -162,6 +162,7 @@ def failed_status(budget: Object, message: str, now_s: float) -> Object:
 
 
 def _conditions(status: Object, value: str, reason: str, message: str, now_s: float) -> list[Object]:
+    """The status's conditions, with DisruptionAllowed set to this value."""
     conditions = [dict(c) for c in status.get("conditions") or ()]
     condition: Object = {
         "type": "DisruptionAllowed",

@@ -40,16 +40,19 @@ def snapshot(owner: Object) -> Object:
 
 
 def template_of(revision: Object) -> Object:
+    """The pod template that a revision restores."""
     template = copy.deepcopy(revision["data"]["spec"]["template"])
     template.pop("$patch", None)
     return template  # type: ignore[no-any-return]
 
 
 def pod_hash(revision: Object) -> str:
+    """The hash by which pods name a revision in their label."""
     return labels_of(revision).get(LABEL_CONTROLLER_REVISION_HASH) or name_of(revision).rpartition("-")[2]
 
 
 def make_revision(owner: Object, number: int, collisions: int | None, hash_label: str) -> Object:
+    """The revision with this number for the owner's present template."""
     data = snapshot(owner)
     digest = template_hash(data, collisions or None)  # a StatefulSet's count is unset at first, and then 0
     labels = (owner["spec"]["template"].get("metadata") or {}).get("labels") or {}
@@ -151,7 +154,7 @@ def find_current(owner: Object, past: Sequence[Object]) -> Object | None:
 
 
 def _has_template(revision: Object) -> bool:
-    """An adopted revision can have any data."""
+    """Whether the revision holds a pod template. An adopted one can have any data."""
     match revision["data"]:
         case {"spec": {"template": {"spec": dict()}}}:
             return True
@@ -159,5 +162,6 @@ def _has_template(revision: Object) -> bool:
 
 
 def expired(past: Sequence[Object], live: set[str], limit: int) -> list[Object]:
+    """The oldest revisions of `past` that are not `live`, and exceed the limit."""
     dead = [r for r in past if name_of(r) not in live and not is_deleting(r)]
     return dead[: max(0, len(dead) - limit)]

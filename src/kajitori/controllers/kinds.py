@@ -115,6 +115,7 @@ class Kinds:
         return True
 
     def _replace_group(self, group: str, discovered: list[Resource]) -> None:
+        """Take the newly discovered resources of an API group, and start and stop their watches accordingly."""
         before = self._by_group.pop(group, [])
         for resource in before:
             self._by_kind.pop((resource.api_version, resource.kind), None)

@@ -40,6 +40,7 @@ class Selectors:
 
 
 def selected_pods(pods: Informer, namespace: str, selector: LabelSelector) -> list[Object]:
+    """The namespace's pods that a selector matches. Only those with its rarest required label are compared."""
     pods.add_index(_BY_LABEL, _labels)  # only now, so that a cluster without such objects does not pay for it
     choices = [
         [f"{namespace} {each.key}={value}" for value in each.values]
@@ -55,12 +56,12 @@ def selected_pods(pods: Informer, namespace: str, selector: LabelSelector) -> li
 
 
 def selector_of(obj: Object) -> LabelSelector:
-    """For a metav1.LabelSelector in `spec.selector`."""
+    """The selector of an object whose `spec.selector` is a metav1.LabelSelector."""
     return from_label_selector(obj["spec"].get("selector"))
 
 
 def label_set_of(obj: Object) -> LabelSelector:
-    """For a Service or ReplicationController, whose empty selector selects nothing."""
+    """The selector of a Service or ReplicationController, which is a plain map. An empty one selects nothing."""
     labels = obj["spec"].get("selector")
     return from_label_set(labels) if labels else NOTHING
 

@@ -83,6 +83,7 @@ class LegacyTokenCleaner(Controller):
         return CHECK_INTERVAL_S
 
     def _unused(self, before_s: float) -> list[Object]:
+        """The generated token Secrets that no pod mounts, and that were neither created nor used since this time."""
         mounted: dict[str, set[str]] = {}
         found = []
         for secret in self.secrets.list():

@@ -137,9 +137,9 @@ def _index(service: Object) -> Iterable[str]:
     return {_EVERY, *waiting, *(f"{protocol} {number}" for protocol, number in ports_of(service))}
 
 
-def _service_of(piece: Object) -> tuple[str, ...]:
-    name = labels_of(piece).get(LABEL_SERVICE_NAME)
-    return (f"{namespace_of(piece)}/{name}",) if name else ()
+def _service_of(endpoint_slice: Object) -> tuple[str, ...]:
+    name = labels_of(endpoint_slice).get(LABEL_SERVICE_NAME)
+    return (f"{namespace_of(endpoint_slice)}/{name}",) if name else ()
 
 
 class LoadBalancerController(Controller):
@@ -178,9 +178,9 @@ class LoadBalancerController(Controller):
         wanted = (f"{protocol} {number}" for protocol, number in ports_of(service))
         return {key for value in (_WAITING, *wanted) for key in self._keys(value)} - {key_of(service)}
 
-    def _local(self, piece: Object) -> Iterable[ObjectKey]:
+    def _local(self, endpoint_slice: Object) -> Iterable[ObjectKey]:
         """The Service of a slice, if its addresses depend on where its pods are."""
-        key = ObjectKey(namespace_of(piece), labels_of(piece).get(LABEL_SERVICE_NAME, ""))
+        key = ObjectKey(namespace_of(endpoint_slice), labels_of(endpoint_slice).get(LABEL_SERVICE_NAME, ""))
         service = self.services.get(key)
         return (key,) if service and is_ours(service) and _is_local(service) else ()
 
@@ -238,6 +238,7 @@ class LoadBalancerController(Controller):
         return found
 
     def _ignored(self, service: Object) -> Iterator[str]:
+        """A message for each of the Service's fields that has no effect here."""
         if text := service["spec"].get("loadBalancerIP"):
             own = [each.address for each in self._machines(service)]
             if own and _requested(service) not in [ip_address(address) for address in own]:
@@ -294,13 +295,14 @@ class LoadBalancerController(Controller):
         return config_map is not None and str(number) in (config_map.get("data") or {})
 
     def _nodes_with_pods(self, service: Object) -> Iterator[str]:
-        for piece in self.slices.by_index(_BY_SERVICE, str(key_of(service))):
-            for endpoint in piece.get("endpoints") or ():
+        """The node of each ready endpoint of the Service."""
+        for endpoint_slice in self.slices.by_index(_BY_SERVICE, str(key_of(service))):
+            for endpoint in endpoint_slice.get("endpoints") or ():
                 if (endpoint.get("conditions") or {}).get("ready") is not False:
                     yield endpoint.get("nodeName") or ""
 
     async def _write(self, service: Object, balancer: Object, condition: Mapping[str, str] | None) -> None:
-        """None removes the condition."""
+        """Write the Service's addresses and its condition; None removes the condition."""
         status = service.get("status") or {}
         conditions = [dict(each) for each in status.get("conditions") or () if condition or each["type"] != SERVED]
         if condition:

@@ -124,6 +124,7 @@ def by_progress(pods: Iterable[Object]) -> list[Object]:
 
 
 def _progress(pod: Object) -> tuple[object, ...]:
+    """The sort key of `by_progress`."""
     ready_since_s = _ready_since_s(pod)
     return (
         bool(node_name(pod)),

@@ -4,12 +4,13 @@ from kajitori.api.meta import Object
 
 
 def replicas_of(owner: Object) -> int:
+    """The number of pods that the owner wants."""
     replicas = owner["spec"].get("replicas")
     return 1 if replicas is None else int(replicas)
 
 
 def resolve(value: int | str | None, total: int, *, up: bool) -> int:
-    """An IntOrString: a number, or a percentage of `total`."""
+    """The number that an IntOrString means: itself, or its percentage of `total`, rounded `up` or down."""
     if value is None:
         return 0
     if isinstance(value, int):

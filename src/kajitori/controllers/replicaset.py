@@ -212,6 +212,7 @@ class ReplicaSetController(Controller):
         return None if error is None else _Failure("FailedDelete", error)
 
     async def _create_pods(self, owner: Object, count: int) -> Exception | None:
+        """Create pods until one is rejected. Returns that error."""
         wanted = pod_from_template(owner["spec"]["template"], owner)
         newest: Object | None = None  # only one is kept: hundreds of whole pods would lengthen garbage collections
 
@@ -228,6 +229,7 @@ class ReplicaSetController(Controller):
         return error
 
     async def _delete_pods(self, owner: Object, pods: list[Object]) -> Exception | None:
+        """Delete the pods, a bounded number at a time. Returns the first error."""
         first_error = None
         for start in range(0, len(pods), DELETED_AT_ONCE):
             error = await all_at_once([self._delete(owner, pod) for pod in pods[start : start + DELETED_AT_ONCE]])

@@ -53,6 +53,7 @@ def claims_of(pod: Object) -> list[ObjectKey]:
 
 
 def make_claim(pod: Object, name: str, template: Object) -> Object:
+    """The ResourceClaim that a template gives for the pod's entry of this name."""
     spec, owner = template["spec"], name_of(pod)
     base = f"{owner}-{name}-"
     if len(base) > _BASE_LENGTH_MAX:  # keeps a part of both names

@@ -83,6 +83,7 @@ class StorageVersionMigrator(Controller):
         await self._report(migration, "Running", "MigrationRunning", "The migration is running")
 
     async def _migrate(self, migration: Object) -> float | None:
+        """Rewrite every object that is older than the migration's checkpoint. The first call only records that."""
         await self.context.kinds.ready()
         if (resource := self.context.kinds.by_group_plural(*_target(migration))) is None:
             if self.clock.now() < parse_timestamp(migration["metadata"]["creationTimestamp"]) + DISCOVERY_WAIT_S:
@@ -122,6 +123,7 @@ class StorageVersionMigrator(Controller):
                 return found
 
     async def _rewrite(self, resource: Resource, identity: Object) -> None:
+        """Have the server store an object again, by a patch that changes nothing."""
         patch = {"metadata": {field: identity[field] for field in ("uid", "resourceVersion")}}
         try:
             await self.client.patch(resource, identity["name"], patch, identity["namespace"], minimal=True)
@@ -133,6 +135,7 @@ class StorageVersionMigrator(Controller):
             raise _Failure(f"migration encountered unhandled error: {error}") from error
 
     async def _finish(self, migration: Object) -> None:
+        """Record the migration's end, also in its CRD, if it has one."""
         definition = await self._definition(_target(migration))
         if definition and not condition_is(migration, "Succeeded"):
             await self._mark(definition, "False", "MigrationFailed", "The migration has failed")

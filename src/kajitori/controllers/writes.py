@@ -66,12 +66,13 @@ class Writes:
             self.under_way -= 1
 
     async def create(self, resource: Resource, obj: Object, namespace: str | None = None) -> Object:
+        """Create an object, and return it as stored."""
         created = await self.create_unseen(resource, obj, namespace)
         await self._shown(resource, created)
         return created
 
     async def create_unseen(self, resource: Resource, obj: Object, namespace: str | None = None) -> Object:
-        """Create without waiting for the cache. Pass the results to `see` before you read it again."""
+        """Create an object without waiting for the cache. Pass the results to `see` before you read it again."""
         try:
             return await self._count_in_flight(self._client.create(resource, obj, namespace))
         except (Disconnected, Timeout):
@@ -97,6 +98,7 @@ class Writes:
         return await self._until(resource, obj, lambda cached: _at_least(cached, obj))
 
     async def update(self, resource: Resource, obj: Object, *, subresource: str | None = None) -> Object:
+        """Replace an object, and return it as stored."""
         updated = await self._count_in_flight(self._client.update(resource, obj, subresource=subresource))
         await self._until(resource, updated, lambda cached: cached is None or _at_least(cached, updated))
         return updated
@@ -160,6 +162,7 @@ class Writes:
         return True
 
     def _seen(self, kind: Hashable, _event: WatchEventType, obj: Object, _old: Object | None) -> None:
+        """Wake the writes that wait for this change."""
         if not self._waiting:
             return
         key = key_of(obj)
@@ -168,6 +171,7 @@ class Writes:
                 future.set_result(True)
 
     async def _until(self, resource: Resource, obj: Object, satisfied: Callable[[Object | None], bool]) -> bool:
+        """Wait until the cached version of the object is as `satisfied` wants it. False if that takes too long."""
         kind, key = _kind(resource), key_of(obj)
         informer = self._informers.get(kind)
         if informer is None or satisfied(informer.get(key)):
@@ -202,4 +206,5 @@ def revision_of(obj: Object) -> int:
 
 
 def _at_least(cached: Object | None, written: Object) -> bool:
+    """Whether the cache has reached the written version, or has a successor of that name."""
     return cached is not None and (uid_of(cached) != uid_of(written) or revision_of(cached) >= revision_of(written))

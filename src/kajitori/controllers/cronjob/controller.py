@@ -68,6 +68,7 @@ class CronJobController(Controller):
         return known != seen and known[0] == seen[0]
 
     def _read_schedule(self, cronjob: Object) -> tuple[Schedule, ZoneInfo] | None:
+        """The CronJob's schedule and time zone; None, with an event, if either is invalid."""
         text = cronjob["spec"]["schedule"]
         name = cronjob["spec"].get("timeZone")
         try:
@@ -126,6 +127,7 @@ class CronJobController(Controller):
         return uid_of(job) == str(reference["uid"])
 
     async def _start_due(self, cronjob: Object, jobs: list[Object], schedule: Schedule, zone: ZoneInfo) -> float | None:
+        """Start the Job that is due, as the concurrency policy allows. Returns the seconds until the next check."""
         listed = _active_uids(cronjob)
         running = [job for job in jobs if uid_of(job) in listed and not is_finished(job)]
         todo = plan(cronjob, running, schedule, zone, self.clock.now())
@@ -138,6 +140,7 @@ class CronJobController(Controller):
         return todo.again_s
 
     async def _start(self, cronjob: Object, stopped: set[str], scheduled_s: float, zone: ZoneInfo) -> None:
+        """Create the Job for a scheduled time, and list it as active in place of the `stopped` uids."""
         wanted = make_job(cronjob, scheduled_s, zone)
         try:
             job = await self.writes.create(JOB, wanted)

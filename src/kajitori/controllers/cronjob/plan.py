@@ -105,6 +105,7 @@ def job_name(cronjob: Object, scheduled_s: float) -> str:
 
 
 def make_job(cronjob: Object, scheduled_s: float, zone: ZoneInfo) -> Object:
+    """The Job for a scheduled time. Its name follows from that time, so a retry cannot start it twice."""
     template = cronjob["spec"]["jobTemplate"]
     meta = template.get("metadata") or {}
     at = datetime.fromtimestamp(scheduled_s, zone).isoformat().replace("+00:00", "Z")

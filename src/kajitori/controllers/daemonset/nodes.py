@@ -128,6 +128,7 @@ class DaemonPods:
         return [*old[1:], *new[1:]]
 
     def _state_of(self, name: str, now_s: float) -> NodeState:
+        """The state of a node, from the node and its pods as they are now."""
         node, pods, care = self._find_node(name), self._pods_on(name), self.care_for(name, now_s)
         states = [PodState(self._is_current(pod), is_ready(pod), self._is_available(pod, now_s)) for pod in pods]
         staying = [state for pod, state in zip(pods, states, strict=True) if not is_deleting(pod)]

@@ -56,12 +56,13 @@ class DeploymentController(Controller):
         self.pods.subscribe(self._on_pod, existing=False)
 
     def _on_pod(self, kind: WatchEventType, pod: Object, old: Object | None) -> None:
-        """The strategy Recreate waits until the last old pod has ended."""
+        """Wake a Deployment with the strategy Recreate when one of its pods ends, because it waits for the last."""
         if old is not None and (kind is WatchEventType.DELETED or (is_terminal(pod) and not is_terminal(old))):
             for key in self._recreating(old):
                 self.queue.add(key)
 
     def _recreating(self, pod: Object) -> list[ObjectKey]:
+        """The key of the pod's Deployment, if that has the strategy Recreate."""
         owner = controller_of(pod)
         if owner is None or owner["kind"] != "ReplicaSet":
             return []
@@ -98,17 +99,18 @@ class DeploymentController(Controller):
         return await self._rollout_recreate(deployment, sets)
 
     async def _resize_only(self, deployment: Object, sets: list[Object]) -> float | None:
+        """Follow a change of `replicas` without advancing the rollout."""
         new, old = revisions.split(deployment, sets)
         if new is not None:
             deployment, new = await self._annotate(deployment, new, old)
-        await self._scale_replica_sets(
-            deployment, scaling.share_out(deployment, new, old), [*old, *([new] if new else [])]
-        )
+        every = old if new is None else [*old, new]
+        await self._scale_replica_sets(deployment, scaling.share_out(deployment, new, old), also=every)
         if deployment["spec"].get("paused"):
             await self._clean_up_history(deployment, old)
         return await self._sync_status(deployment, self._current(deployment), judge_progress=False)
 
     async def _rollout_rolling(self, deployment: Object, sets: list[Object]) -> float | None:
+        """Make one step of a rolling update. Returns the seconds until the progress deadline must be checked."""
         deployment, new, old = await self._ensure_new_replica_set(deployment, sets)
         wanted = scaling.new_replicas(deployment, [*old, new], new)
         resizes = [Resize(new, wanted)] if wanted != replicas_of(new) else scaling.shrink_old(deployment, new, old)
@@ -118,6 +120,7 @@ class DeploymentController(Controller):
         return await self._sync_status(deployment, self._current(deployment), judge_progress=True)
 
     async def _rollout_recreate(self, deployment: Object, sets: list[Object]) -> float | None:
+        """Make one step of the strategy Recreate: stop all old pods, and start the new ones when none is left."""
         new, old = revisions.split(deployment, sets)
         if new is not None:
             deployment, new = await self._annotate(deployment, new, old)
@@ -132,6 +135,7 @@ class DeploymentController(Controller):
         return await self._sync_status(deployment, self._current(deployment), judge_progress=True)
 
     def _old_pods_run(self, old: Iterable[Object]) -> bool:
+        """Whether any pod of these sets has not ended yet, even if it is terminating."""
         return any(
             (rs.get("status") or {}).get("replicas")
             or any(not is_terminal(pod) for pod in self.pods.by_index(BY_CONTROLLER, uid_of(rs)))
@@ -145,6 +149,7 @@ class DeploymentController(Controller):
     async def _ensure_new_replica_set(
         self, deployment: Object, sets: list[Object]
     ) -> tuple[Object, Object, list[Object]]:
+        """The updated Deployment, the set of its current template, which is created if necessary, and the old sets."""
         new, old = revisions.split(deployment, sets)
         if new is None:
             return await self._create_new(deployment, old)
@@ -173,6 +178,7 @@ class DeploymentController(Controller):
         return {**deployment, "metadata": {**deployment["metadata"], "annotations": annotations}, "status": status}
 
     async def _create_new(self, deployment: Object, old: list[Object]) -> tuple[Object, Object, list[Object]]:
+        """Create the set of the current template. Returns the same as `_ensure_new_replica_set`."""
         revision = revisions.next_revision(old)
         replicas = scaling.new_replicas(deployment, old, None)
         wanted = revisions.make_replica_set(deployment, replicas, revision)
@@ -198,7 +204,10 @@ class DeploymentController(Controller):
         return statuses.with_progressing(deployment, "True", statuses.CREATED, message, self.clock.now())
 
     async def _accept_changed_template(self, deployment: Object, new: Object) -> Object:
-        """Otherwise the set would count as a hash collision, and so would each of its successors, without end."""
+        """Mark a set whose template the API server has changed as that of the current template, and warn about it.
+
+        Otherwise the set would count as a hash collision, and so would each of its successors, without end.
+        """
         message = (
             f'The API server changed the pod template of replica set "{name_of(new)}", so its pods differ from the '
             "Deployment's template: look for fields of disabled feature gates, and for mutating admission"
@@ -251,10 +260,12 @@ class DeploymentController(Controller):
         self.events.event(deployment, "Normal", "ScalingReplicaSet", message)
 
     async def _clean_up_history(self, deployment: Object, old: Sequence[Object]) -> None:
+        """Delete the empty old sets beyond `revisionHistoryLimit`."""
         for rs in revisions.expired(deployment, old):
             await self.writes.delete(REPLICA_SET, rs, propagation="Background")
 
     async def _sync_status(self, deployment: Object, sets: Sequence[Object], *, judge_progress: bool) -> float | None:
+        """Write the status and the revision. Returns the seconds until the progress deadline must be checked."""
         new, old = revisions.split(deployment, sets)
         now_s = self.clock.now()
         status = statuses.status_of(deployment, Rollout(new, old, now_s), judge_progress=judge_progress)

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from kajitori.api.meta import Object, annotations_of, name_of
 from kajitori.controllers.replicas import replicas_of, resolve
@@ -18,6 +19,11 @@ class Resize:
     replicas: int
 
 
+class _Limits(NamedTuple):
+    surge: int
+    unavailable: int
+
+
 def available_of(replica_set: Object) -> int:
     return int((replica_set.get("status") or {}).get("availableReplicas") or 0)
 
@@ -31,23 +37,25 @@ def is_rolling(deployment: Object) -> bool:
 
 
 def max_surge(deployment: Object) -> int:
-    return _fenceposts(deployment)[0] if is_rolling(deployment) else 0
+    """The number of pods that may exist beyond `replicas` during an update."""
+    return _limits(deployment).surge if is_rolling(deployment) else 0
 
 
 def max_unavailable(deployment: Object) -> int:
+    """The number of wanted pods that may be unavailable during an update."""
     replicas = replicas_of(deployment)
     if not is_rolling(deployment) or not replicas:
         return 0
-    return min(_fenceposts(deployment)[1], replicas)
+    return min(_limits(deployment).unavailable, replicas)
 
 
-def _fenceposts(deployment: Object) -> tuple[int, int]:
+def _limits(deployment: Object) -> _Limits:
     """maxSurge and maxUnavailable in pods; never both zero, or nothing could ever move."""
     rolling = (deployment["spec"].get("strategy") or {}).get("rollingUpdate") or {}
     replicas = replicas_of(deployment)
     surge = resolve(rolling.get("maxSurge"), replicas, up=True)
     unavailable = resolve(rolling.get("maxUnavailable"), replicas, up=False)
-    return surge, 1 if surge == 0 and unavailable == 0 else unavailable
+    return _Limits(surge, unavailable=1 if surge == 0 and unavailable == 0 else unavailable)
 
 
 def new_replicas(deployment: Object, every: Sequence[Object], new: Object | None) -> int:
@@ -103,12 +111,14 @@ def is_saturated(deployment: Object, new: Object | None) -> bool:
 
 def share_out(deployment: Object, new: Object | None, old: Sequence[Object]) -> list[Resize]:
     """New sizes after the Deployment's own size changed, apart from a rollout's steps (also while it is paused)."""
-    every = [*old, *([new] if new is not None else [])]
+    every = [*old] if new is None else [*old, new]
     wanted = replicas_of(deployment)
     active = [rs for rs in every if replicas_of(rs)]
     if len(active) <= 1:
-        only = active[0] if active else new if new is not None else old[-1] if old else None
-        return [] if only is None or replicas_of(only) == wanted else [Resize(only, wanted)]
+        candidates = active or every  # without an active set, the newest takes the replicas
+        if not candidates or replicas_of(candidates[-1]) == wanted:
+            return []
+        return [Resize(candidates[-1], wanted)]
     if is_saturated(deployment, new):
         return [Resize(rs, 0) for rs in old if replicas_of(rs)]
     if not is_rolling(deployment):

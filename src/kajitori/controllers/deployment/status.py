@@ -45,6 +45,7 @@ def deadline_s(deployment: Object) -> int | None:
 
 
 def counters(deployment: Object, rollout: Rollout) -> Object:
+    """The numbers of the status, summed over the sets."""
     every = rollout.every
     available = sum(available_of(rs) for rs in every)
     counts: Object = {
@@ -128,6 +129,7 @@ def check_again_s(deployment: Object, status: Object, now_s: float) -> float | N
 
 
 def _update_conditions(deployment: Object, status: Object, conditions: list[Object], rollout: Rollout) -> None:
+    """Set or remove the conditions Progressing and ReplicaFailure in `conditions`."""
     deadline = deadline_s(deployment)
     present = _find(conditions, "Progressing")
     settled = (
@@ -155,6 +157,7 @@ def _update_conditions(deployment: Object, status: Object, conditions: list[Obje
 
 
 def _progressed(deployment: Object, new: Object) -> bool:
+    """Whether the `new` status is closer to the end of the rollout than the stored one."""
     old = deployment.get("status") or {}
 
     def stale(status: Object) -> int:

@@ -60,6 +60,7 @@ class ServiceEndpoints:
             self.hints.put(name, {group.address_type: group.endpoints[0] for group in groups})
 
     def _endpoints_of(self, pod: Object) -> list[slices.Group]:
+        """The pod's endpoints, each in a group of its own; none if the pod is not to be listed."""
         service, zone = self._service, self._zone_of(node_name(pod))
         # A pod whose node is gone has not been deleted yet, but traffic cannot reach it.
         is_reachable = zone is not None or publishes_unready(service)

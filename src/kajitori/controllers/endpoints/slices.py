@@ -165,6 +165,7 @@ def _with_content(present: Object, wanted: Group, endpoints: list[Object], templ
 
 
 def _new(wanted: Group, endpoints: list[Object], template: SliceTemplate) -> Object:
+    """A new slice with these endpoints of the group."""
     return {
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",

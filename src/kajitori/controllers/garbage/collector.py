@@ -53,21 +53,23 @@ class GarbageCollector(Loop[Uid]):
         await super().run()
 
     def _changed(self, resource: Resource, kind: WatchEventType, obj: Object, old: Object | None) -> None:
+        """Apply an event of any kind to the graph, and queue the objects whose fate it may change."""
         if kind is WatchEventType.DELETED:
             if obj is not old:  # reported by the server, which may stop serving the kind before it can be asked
                 self._note_absent(obj)
-            look = self.graph.remove(uid_of(obj))
+            to_check = self.graph.remove(uid_of(obj))
         elif old is not None and is_same_node(obj, old):
             return
         else:
             node = node_of(resource, obj)
-            look = self.graph.put(node)
+            to_check = self.graph.put(node)
             if not node.deleting and self._is_held(node):
-                look.discard(node.uid)
-        for uid in look:
+                to_check.discard(node.uid)
+        for uid in to_check:
             self.queue.add(uid)
 
     def _note_absent(self, owner: Object) -> None:
+        """Remember that a deleted owner is gone, so that its dependents need not ask the server."""
         for dependent in self.graph.dependents(uid_of(owner)):
             if namespace_of(owner) in ("", dependent.key.namespace):
                 self._absent[dependent.key.namespace, uid_of(owner)] = None
@@ -85,6 +87,7 @@ class GarbageCollector(Loop[Uid]):
         return None
 
     async def _orphan(self, node: Node) -> None:
+        """Release an owner's dependents, and only then let it go, or they would be collected."""
         for dependent in self.graph.dependents(node.uid):
             await self._drop_owners(dependent, frozenset({node.uid}))
         await self._drop_finalizer(node, ORPHAN)
@@ -99,6 +102,7 @@ class GarbageCollector(Loop[Uid]):
             await self._drop_finalizer(node, FOREGROUND)
 
     async def _collect(self, node: Node) -> None:
+        """Delete an object whose owners are all gone, or drop its references to those that are."""
         if self._is_held(node):
             return
         obj = self._cached(node) or await self._live(node)
@@ -149,6 +153,7 @@ class GarbageCollector(Loop[Uid]):
         return obj
 
     async def _is_absent(self, node: Node, owner: OwnerRef) -> bool:
+        """Whether an owner no longer exists. The graph may just not know it yet, so the server has the last word."""
         if self._known(node, owner) is not None:
             return False
         sought = (node.key.namespace, owner.uid)
@@ -185,6 +190,7 @@ class GarbageCollector(Loop[Uid]):
         self.events.event(obj, "Warning", "OwnerRefInvalidNamespace", message)
 
     async def _delete(self, node: Node, obj: Object, propagation: str) -> None:
+        """Delete exactly the version that was judged: an object that has just been adopted must stay."""
         try:
             await self.client.delete(
                 node.resource,
@@ -204,6 +210,7 @@ class GarbageCollector(Loop[Uid]):
             await self._patch_metadata(node, obj, {"ownerReferences": references or None})
 
     async def _unblock(self, node: Node, obj: Object) -> Object:
+        """Let the object's owners finish their foreground deletion without it. Returns the new object."""
         references = [{**o, "blockOwnerDeletion": False} for o in obj["metadata"].get("ownerReferences") or ()]
         return await self._patch_metadata(node, obj, {"ownerReferences": references}) or obj
 

@@ -37,6 +37,7 @@ class Node(NamedTuple):
 
 
 def node_of(resource: Resource, obj: Object) -> Node:
+    """What the graph keeps of an object."""
     meta = obj["metadata"]
     deleting = is_deleting(obj)
     finalizers = meta.get("finalizers") or ()
@@ -45,9 +46,9 @@ def node_of(resource: Resource, obj: Object) -> Node:
         key_of(obj),
         uid_of(obj),
         owner_refs(obj),
-        deleting and FOREGROUND in finalizers,
-        deleting and ORPHAN in finalizers,
-        deleting,
+        waits_for_dependents=deleting and FOREGROUND in finalizers,
+        orphans_dependents=deleting and ORPHAN in finalizers,
+        deleting=deleting,
     )
 
 
@@ -99,27 +100,27 @@ class Graph:
         """Add or replace a node; returns the objects to check."""
         old = self._nodes.get(node.uid)
         self._nodes[node.uid] = node
-        look: set[Uid] = set()
+        to_check: set[Uid] = set()
         if old is None or old.owners != node.owners:
             self._relink(node, old)
             if node.owners:
-                look.add(node.uid)
-            look |= self._waiting_owners([*node.owners, *(old.owners if old else ())])
+                to_check.add(node.uid)
+            to_check |= self._waiting_owners([*node.owners, *(old.owners if old else ())])
         if node.waits_for_dependents or node.orphans_dependents:
-            look.add(node.uid)
+            to_check.add(node.uid)
         if node.waits_for_dependents and not (old and old.waits_for_dependents):
-            look |= self._dependents.get(node.uid, set())
-        return look
+            to_check |= self._dependents.get(node.uid, set())
+        return to_check
 
     def remove(self, uid: Uid) -> set[Uid]:
         """Remove a node; returns the objects to check."""
         node = self._nodes.pop(uid, None)
-        look = set(self._dependents.get(uid, ()))
+        to_check = set(self._dependents.get(uid, ()))
         if node is not None:
             for owner in node.owners:
                 self._unlink(owner.uid, uid)
-            look |= self._waiting_owners(node.owners)
-        return look
+            to_check |= self._waiting_owners(node.owners)
+        return to_check
 
     def _relink(self, node: Node, old: Node | None) -> None:
         for owner in old.owners if old else ():

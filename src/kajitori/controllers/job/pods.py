@@ -53,6 +53,7 @@ def make_pod(job: Object, index: int | None, predecessor: Object | None = None) 
 
 
 def _failure_counts(job: Object, predecessor: Object | None) -> dict[str, str]:
+    """The annotations with the failures of an index so far, those of the `predecessor` included."""
     if predecessor is None:
         return {INDEX_FAILURES_ANNOTATION: "0"}
     counted, ignored = index_failures_of(predecessor), _ignored_failures_of(predecessor)
@@ -65,6 +66,7 @@ def _failure_counts(job: Object, predecessor: Object | None) -> dict[str, str]:
 
 
 def index_of(pod: Object) -> int | None:
+    """The pod's completion index; None without a valid one."""
     text = annotations_of(pod).get(INDEX_ANNOTATION, "")
     return unsigned(text)
 
@@ -84,6 +86,7 @@ def all_failures_of(pod: Object) -> int:
 
 
 def is_tracked(pod: Object) -> bool:
+    """Whether the pod still has the tracking finalizer."""
     return FINALIZER in (pod["metadata"].get("finalizers") or ())
 
 
@@ -93,6 +96,7 @@ def replaces_failed_only(job: Object) -> bool:
 
 
 def has_failed(job: Object, pod: Object) -> bool:
+    """Whether the pod counts as failed. A terminating one does, unless the Job waits for its end."""
     if phase(pod) == "Failed":
         return True
     return is_deleting(pod) and phase(pod) != "Succeeded" and not replaces_failed_only(job)

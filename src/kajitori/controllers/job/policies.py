@@ -26,6 +26,7 @@ def match_failure_policy(job: Object, pod: Object) -> FailureMatch:
 
 
 def _match(rule: Object, pod: Object) -> str:
+    """The message about what matches the rule in this pod; empty if nothing does."""
     if rule.get("onExitCodes"):
         return _match_exit_codes(rule["onExitCodes"], pod)
     for wanted in rule.get("onPodConditions") or ():
@@ -36,6 +37,7 @@ def _match(rule: Object, pod: Object) -> str:
 
 
 def _match_exit_codes(requirement: Object, pod: Object) -> str:
+    """The message about the first failed container that meets the requirement; empty if none does."""
     status = pod.get("status") or {}
     values = set(requirement["values"])
     for container in [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]:

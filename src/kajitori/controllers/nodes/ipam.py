@@ -76,7 +76,9 @@ class NodeIpamController(Controller):
         super().attach()
 
     def _account(self, kind: WatchEventType, node: Object, old: Object | None) -> None:
-        before, after = _cidrs(old) if old else [], [] if kind is WatchEventType.DELETED else _cidrs(node)
+        """Keep the record of taken pod ranges equal to the nodes. A freed range lets waiting nodes try again."""
+        before = _cidrs(old) if old else []
+        after = [] if kind is WatchEventType.DELETED else _cidrs(node)
         if before != after:
             for ranges in self._ranges:
                 for cidr in after:

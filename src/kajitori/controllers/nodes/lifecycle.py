@@ -60,12 +60,13 @@ class NodeLifecycleController(Controller):
         return (own(NODE, changed=_matters),)
 
     def attach(self) -> None:
-        self.nodes.subscribe(self._node_spoke)
+        self.nodes.subscribe(self._note_heartbeat)
         self.nodes.subscribe(self._count)
         self.leases.subscribe(self._lease_renewed)
         super().attach()
 
     def _count(self, kind: WatchEventType, node: Object, old: Object | None) -> None:
+        """Update the health of the node's zone, which decides how fast pods are evicted."""
         before = self._zones.policy()
         if kind is WatchEventType.DELETED:
             self._zones.forget(name_of(node))
@@ -85,7 +86,7 @@ class NodeLifecycleController(Controller):
         if kind is not WatchEventType.DELETED and (old is None or lease.get("spec") != old.get("spec")):
             self._sign_of_life(name_of(lease))
 
-    def _node_spoke(self, kind: WatchEventType, node: Object, old: Object | None) -> None:
+    def _note_heartbeat(self, kind: WatchEventType, node: Object, old: Object | None) -> None:
         if kind is WatchEventType.DELETED:
             self._seen_s.pop(name_of(node), None)
         elif old is None or _heartbeats(node) != _heartbeats(old):
@@ -96,28 +97,31 @@ class NodeLifecycleController(Controller):
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         node = self.nodes.get(key)
-        self._welcome(key.name, node)
+        self._report_registration(key.name, node)
         if node is None:
             return None
         now_s, grace_s = self.clock.monotonic(), self._grace_s(node)
         silence_s = now_s - self._seen_s.setdefault(key.name, now_s)
         suspicious_s = max(0.0, grace_s - SUSPICION_S)
         if silence_s >= suspicious_s:
-            await self._make_sure(key.name)
+            await self._check_api_server(key.name)
         if silence_s >= grace_s:
             node = await self._declare_silent(node)
         turn_s = self._turn_s(node)
         await self._mark(node, evicting=turn_s == 0)
         if not is_ready(node):
             await self._unready_pods(node)
-        # A silent node needs no timer: its next report is an event.
-        look_s = (
-            math.inf if silence_s >= grace_s else (suspicious_s if silence_s < suspicious_s else grace_s) - silence_s
-        )
-        again_s = min(look_s, turn_s or math.inf)
+        if silence_s < suspicious_s:
+            check_in_s = suspicious_s - silence_s
+        elif silence_s < grace_s:
+            check_in_s = grace_s - silence_s
+        else:
+            check_in_s = math.inf  # a silent node needs no timer: its next report is an event
+        again_s = min(check_in_s, turn_s or math.inf)
         return None if again_s == math.inf else again_s
 
-    def _welcome(self, name: str, node: Object | None) -> None:
+    def _report_registration(self, name: str, node: Object | None) -> None:
+        """Record an event when a node appears or, as None, is gone."""
         known = self._known.pop(name, None)
         if node is not None:
             self._known[name] = node
@@ -130,6 +134,7 @@ class NodeLifecycleController(Controller):
             self.events.event(known, "Normal", "RemovingNode", message)
 
     def _grace_s(self, node: Object) -> float:
+        """How long the node may be silent. One that has never reported gets the time for a start."""
         settings = self.context.settings
         return settings.node_grace_s if condition_of(node, "Ready") else settings.node_startup_grace_s
 
@@ -149,6 +154,7 @@ class NodeLifecycleController(Controller):
         return wait_s
 
     def _leave_turns(self, name: str, *, but: str | None = None) -> None:
+        """Take the node out of the eviction queue of every zone, `but` one."""
         for zone, turns in self._turns.items():
             if zone != but:
                 turns.leave(name)
@@ -162,7 +168,7 @@ class NodeLifecycleController(Controller):
         if labels or taints != (node["spec"].get("taints") or []):
             await self.writes.patch(NODE, node, {"metadata": meta, "spec": {"taints": taints or None}})
 
-    async def _make_sure(self, name: str) -> None:
+    async def _check_api_server(self, name: str) -> None:
         """Check that the API server responds: while it does not, nodes only seem silent, and their time starts
         again."""
         try:
@@ -174,6 +180,7 @@ class NodeLifecycleController(Controller):
             raise
 
     async def _declare_silent(self, node: Object) -> Object:
+        """Set the node's conditions to Unknown. Returns the new node."""
         was_ready = is_ready(node)
         node = await self.writes.update_status(NODE, node, silent_status(node, self.clock.now()))
         if was_ready:

@@ -106,6 +106,7 @@ class PodGarbageCollector(Controller):
         return None
 
     async def _remove_orphan(self, pod: Object, node: str) -> float | None:
+        """Delete a pod whose node has been missing for QUARANTINE_S. Until then, returns the seconds left."""
         now_s = self.clock.monotonic()
         left_s = self._missing_since_s.setdefault(node, now_s) + QUARANTINE_S - now_s
         if left_s > 0:

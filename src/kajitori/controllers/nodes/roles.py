@@ -17,6 +17,7 @@ APPLIED = "kajitori.io/applied-node-options"
 
 
 def options_patch(node: Object, labels: Mapping[str, str], taints: Sequence[Mapping[str, str]]) -> Object | None:
+    """The patch that replaces the labels and taints of earlier options by these; None if they are the same."""
     wanted = [f"{key}={value}" for key, value in labels.items()]
     wanted += [f"{each['key']}={each.get('value', '')}:{each['effect']}" for each in taints]
     if (before := annotations_of(node).get(APPLIED, "").split()) == wanted:

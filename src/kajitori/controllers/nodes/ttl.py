@@ -30,13 +30,17 @@ class NodeTtlController(Controller):
         super().attach()
 
     def _counted(self, kind: WatchEventType, _node: Object, old: Object | None) -> None:
+        """Count the nodes. When the number leaves the range of its step, every node gets the next step's TTL."""
         step = self._step
+        fewest_nodes, most_nodes, _ = _STEPS[step]
         if kind is WatchEventType.DELETED:
             self._count -= 1
-            self._step -= self._count < _STEPS[step][0]
+            if self._count < fewest_nodes:
+                self._step -= 1
         elif old is None:
             self._count += 1
-            self._step += self._count > _STEPS[step][1]
+            if self._count > most_nodes:
+                self._step += 1
         if self._step != step:
             for node in self.nodes.list():
                 self.queue.add(ObjectKey("", name_of(node)))

@@ -49,6 +49,7 @@ class SnapshotBinder(SnapshotLoop):
         return [key_of(obj)] if kind == SNAPSHOT.kind else []
 
     async def sync(self, obj: Object) -> float | None:
+        """Give a VolumeSnapshot its content, and copy the content's status into it."""
         content = self.catalog.get(SNAPSHOT_CONTENT, snapshots.content_name(obj))
         if not self._is_ours(obj, content):
             await self.disown(SNAPSHOT, obj)
@@ -71,6 +72,7 @@ class SnapshotBinder(SnapshotLoop):
         return self.catalog.claims.get(ObjectKey(namespace_of(snapshot), name))
 
     def _is_ours(self, snapshot: Object, content: Object | None) -> bool:
+        """Whether the snapshot is of a local-path volume. Any other belongs to its CSI driver's controller."""
         if content is not None:
             return bool(content["spec"]["driver"] == local_path.PROVISIONER)
         if FINALIZER in finalizers_of(snapshot):
@@ -112,6 +114,7 @@ class SnapshotBinder(SnapshotLoop):
         return await self.writes.patch(SNAPSHOT, snapshot, {"spec": {"volumeSnapshotClassName": defaults[0]}})
 
     async def _create_content(self, snapshot: Object) -> Object:
+        """Create the VolumeSnapshotContent for a new snapshot. Raises Problem."""
         class_name = snapshot["spec"]["volumeSnapshotClassName"]
         snapshot_class = self.catalog.get(SNAPSHOT_CLASS, class_name)
         if snapshot_class is None or snapshot_class["driver"] != local_path.PROVISIONER:
@@ -136,6 +139,7 @@ class SnapshotBinder(SnapshotLoop):
         return created
 
     async def _bind(self, snapshot: Object, content: Object) -> Object:
+        """Bind a content that an administrator created to its snapshot, and return it. Raises Problem."""
         if snapshots.is_bound(snapshot, content):
             return content
         is_free = not content["spec"]["volumeSnapshotRef"].get("uid") and "snapshotHandle" in content["spec"]["source"]

@@ -53,6 +53,7 @@ class SnapshotContents(SnapshotLoop):
         return [key_of(obj), *self._find(_by_volume, [data_name(obj)])] if kind == SNAPSHOT_CONTENT.kind else []
 
     async def sync(self, obj: Object) -> float | None:
+        """Create or delete the volume that holds a content's data, and report its state."""
         if obj["spec"]["driver"] != local_path.PROVISIONER:
             return None
         data = self.catalog.volume(data_name(obj))
@@ -89,6 +90,7 @@ class SnapshotContents(SnapshotLoop):
         return await self.writes.create(PERSISTENT_VOLUME, volume)
 
     def _requires_consistency(self, content: Object) -> bool:
+        """Whether a write during the copy fails the snapshot, as it does by default. Raises Problem."""
         name = content["spec"].get("volumeSnapshotClassName")
         snapshot_class = self.catalog.get(SNAPSHOT_CLASS, name) if name else {}
         if snapshot_class is None:

@@ -100,6 +100,7 @@ class StatefulSetController(Controller):
         return await all_at_once([self._delete(statefulset, deletion) for deletion in deletions]) or failed
 
     async def _create(self, statefulset: Object, action: Create, template: Object) -> None:
+        """Create a pod after its claims, and record an event."""
         name, owner = identity.pod_name(statefulset, action.ordinal), name_of(statefulset)
         try:
             await self._ensure_claims(statefulset, action.ordinal)
@@ -124,6 +125,7 @@ class StatefulSetController(Controller):
                 raise Conflict(f"pvc {name_of(present)} is being deleted")
 
     async def _create_claim(self, statefulset: Object, ordinal: int, wanted: Object) -> None:
+        """Create one claim of a pod, and record an event."""
         wanted["metadata"]["ownerReferences"] = identity.claim_owners(statefulset, wanted, None, condemned=False)
         claim, pod, owner = name_of(wanted), identity.pod_name(statefulset, ordinal), name_of(statefulset)
         try:

@@ -46,6 +46,7 @@ def claim_templates(statefulset: Object) -> list[Object]:
 
 
 def make_pod(statefulset: Object, template: Object, revision: str, ordinal: int) -> Object:
+    """The pod with this ordinal: the template with its name, labels, host name and claims."""
     pod = pod_from_template(template, statefulset, name=pod_name(statefulset, ordinal))
     pod["metadata"]["labels"] |= _labels(statefulset, ordinal) | {LABEL_CONTROLLER_REVISION_HASH: revision}
     spec = pod["spec"]
@@ -80,6 +81,7 @@ def _volumes(statefulset: Object, pod_spec: Object, ordinal: int) -> list[Object
 
 
 def make_claims(statefulset: Object, ordinal: int) -> list[Object]:
+    """The claims of the pod with this ordinal, one for each template."""
     selector = statefulset["spec"]["selector"].get("matchLabels") or {}
     claims = []
     for template in claim_templates(statefulset):

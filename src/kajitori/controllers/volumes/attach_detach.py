@@ -127,6 +127,7 @@ class AttachDetachController(Controller):
         return pods, sources
 
     def _users(self, volume: Object) -> Iterator[Object]:
+        """The pods that use the volume through its bound claim, on nodes whose volumes this controller attaches."""
         reference = volume["spec"].get("claimRef") or {}
         claim = self.claims.get(ObjectKey(reference.get("namespace") or "", reference.get("name") or ""))
         if claim is None or uid_of(claim) != reference.get("uid") or claim["spec"].get("volumeName") != name_of(volume):

@@ -39,6 +39,7 @@ class AttachEvents:
         return min((left_s for left_s in waits if left_s > 0), default=None)
 
     def _progress(self, seen: Observed, node: str, name: str) -> tuple[str, str, str] | None:
+        """The type, reason and message of the event about an attachment; None while there is nothing to report."""
         if (attachment := seen.attachments.get(node)) is None:
             return None
         if attachment["status"].get("attached"):

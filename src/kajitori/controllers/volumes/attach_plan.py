@@ -38,6 +38,7 @@ class Plan:
 
 
 def plan(seen: Observed) -> Plan:
+    """The nodes to which one volume is attached, from which it is detached, and which must wait for it."""
     result = Plan()
     for name, attachment in seen.attachments.items():
         if is_deleting(attachment):

@@ -110,6 +110,7 @@ class ClaimBinder(Controller):
         return REMINDED_S
 
     async def _keep_bound(self, claim: Object) -> None:
+        """Repair the binding of a claim that was bound, or mark it as Lost."""
         name = claim["spec"].get("volumeName") or ""
         volume = self.volumes.get(ObjectKey("", name))
         if volume is None:
@@ -148,6 +149,7 @@ class ClaimBinder(Controller):
         return self.free.find(claim, reserved_only=waits)
 
     async def _find_volume(self, claim: Object) -> None:
+        """Bind the claim to a free volume, or else ask for a new one, or report what it waits for."""
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
         volume = self._free_volume(claim)
         if volume is not None:
@@ -179,6 +181,7 @@ class ClaimBinder(Controller):
         return "WaitForPodScheduled", f"waiting for {noun} {','.join(waiting)} to be scheduled"
 
     async def _ask_provisioner(self, claim: Object, provisioner: str) -> Object:
+        """Name the provisioner in the claim's annotations, which is its cue. Returns the new claim."""
         if provisioner == NO_PROVISIONER:
             message = "no volume plugin matched name: kubernetes.io/no-provisioner"
             self.events.event(claim, "Warning", "ProvisioningFailed", message)
@@ -195,6 +198,7 @@ class ClaimBinder(Controller):
         return claim
 
     async def _pend(self, claim: Object) -> None:
+        """Set the claim's phase to Pending."""
         if (claim.get("status") or {}).get("phase") != "Pending":
             status = {**(claim.get("status") or {}), "phase": "Pending"}
             await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, status)
@@ -223,6 +227,7 @@ class ClaimBinder(Controller):
         await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, status)
 
     async def _bind_volume(self, claim: Object, volume: Object) -> Object:
+        """Point the volume at the claim, and return it. The resourceVersion keeps two claims from both getting it."""
         ref = volume["spec"].get("claimRef")
         if ref is None or ref.get("uid", "") != uid_of(claim):
             full = {

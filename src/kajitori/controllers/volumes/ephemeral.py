@@ -21,6 +21,7 @@ from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, map
 
 
 def make_claims(pod: Object) -> list[Object]:
+    """The claims for the pod's ephemeral volumes. The pod owns them, so they are deleted with it."""
     claims = []
     for volume in pod["spec"].get("volumes") or ():
         template = (volume.get("ephemeral") or {}).get("volumeClaimTemplate")

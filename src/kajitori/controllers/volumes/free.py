@@ -39,6 +39,7 @@ class FreeVolumes:
         return next((volume for volume in self._large_enough(claim) if suits(volume, claim)), None)
 
     def _large_enough(self, claim: Object) -> Iterator[Object]:
+        """The available volumes with the claim's class, access modes and size, in the order of preference."""
         wanted, shelves = modes_of(claim), self._free.get(class_of(claim), {})
         for modes in sorted(filter(wanted.issubset, shelves), key=lambda modes: (len(modes), sorted(modes))):
             places = shelves[modes]
@@ -46,6 +47,7 @@ class FreeVolumes:
                 yield self._volumes[places[index][1]]
 
     def _add(self, volume: Object) -> None:
+        """Index a volume, if it is reserved or available."""
         ref = volume["spec"].get("claimRef")
         if ref:
             self._reserved.setdefault(_claim_of(ref), {})[name_of(volume)] = volume

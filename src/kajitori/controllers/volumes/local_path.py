@@ -126,29 +126,23 @@ class LocalPathProvisioner(Controller):
         return size
 
     async def _provision(self, claim: Object) -> float | None:
+        """Create the volume for a claim of one of our classes, or record an event that says why that fails."""
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
         if storage_class is None and class_of(claim) == local_path.FORMER_CLASS:
             await self.writes.create(STORAGE_CLASS, local_path.storage_class(local_path.FORMER_CLASS, is_default=False))
             return None
         if storage_class is None or storage_class.get("provisioner") != local_path.PROVISIONER:
             return None
-        why, node = unsupported(claim, storage_class), self._node_for(claim, storage_class)
-        if (
-            not why
-            and node is None
-            and not waits_for_consumer(storage_class)
-            and storage_class.get("allowedTopologies")
-        ):
+        why = unsupported(claim, storage_class)
+        node = self._node_for(claim, storage_class)
+        must_choose_node = not waits_for_consumer(storage_class) and storage_class.get("allowedTopologies")
+        if not why and node is None and must_choose_node:
             why = "no node matches its allowedTopologies"
         source = None
         if not why and source_of(claim):
             source, why = self._source(claim)
-        if (
-            not why
-            and source
-            and node
-            and not share_machine(name_of(node), local_path.node_of(source), self.context.settings.node_names)
-        ):
+        first_machine = self.context.settings.node_names
+        if not why and source and node and not share_machine(name_of(node), local_path.node_of(source), first_machine):
             # The scheduler notices that the volume is not on its node, and places the pod again.
             node = self.nodes.get(ObjectKey("", local_path.node_of(source)))
             why = "" if node else f"node {local_path.node_of(source)}, which has the dataSource, is not in the cluster"
@@ -178,6 +172,7 @@ class LocalPathProvisioner(Controller):
         return min((node for node in self.nodes.list() if _is_allowed(node, storage_class)), key=name_of, default=None)
 
     async def _reclaim(self, volume: Object) -> None:
+        """Delete a released volume whose data is not kept, and let one go whose node can no longer clean up."""
         if not local_path.is_local_path(volume):
             return
         released = (volume.get("status") or {}).get("phase") == "Released"

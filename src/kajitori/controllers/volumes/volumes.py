@@ -115,6 +115,7 @@ class VolumeController(Controller):
             raise Conflict.modified("", PERSISTENT_VOLUME.plural, name_of(volume))
 
     async def _delete(self, volume: Object) -> float | None:
+        """Delete a hostPath volume and its directory. After a failure, returns the seconds until the next attempt."""
         await self._check_unchanged(volume)
         try:
             await remove_directory(volume["spec"]["hostPath"]["path"])

@@ -30,6 +30,7 @@ class _CheckPort(StatusPort):
         await asyncio.gather(*(self.run(address, port) for address in addresses))
 
     async def respond(self, request: Request) -> Response:
+        """Respond with 200 if this node has a ready endpoint and its proxy is healthy, and with 503 otherwise."""
         is_healthy = self._proxy.is_healthy
         document = {
             "service": {"namespace": self._service.namespace, "name": self._service.name},
@@ -55,9 +56,11 @@ class HealthChecks:
         self._open: dict[tuple[ObjectKey, int], tuple[_CheckPort, asyncio.Task[None]]] = {}
 
     def update(self, wanted: Mapping[ObjectKey, Checked]) -> None:
+        """Open and close ports so that exactly these Services have one, and update their numbers of endpoints."""
         ports = {(key, checked.port): checked.local_endpoints for key, checked in wanted.items()}
         for gone in self._open.keys() - ports.keys():
-            self._open.pop(gone)[1].cancel()
+            _, task = self._open.pop(gone)
+            task.cancel()
         for (key, port), local in ports.items():
             if (key, port) not in self._open:
                 server = _CheckPort(self._clock, key, self._health)
@@ -65,7 +68,8 @@ class HealthChecks:
                     server.listen(self.addresses, port), name=f"health of {key}"
                 )
                 self._open[key, port] = server, task
-            self._open[key, port][0].local_endpoints = local
+            server, _ = self._open[key, port]
+            server.local_endpoints = local
 
     async def run(self) -> None:
         """Waits until cancelled, then closes the ports."""

@@ -40,6 +40,8 @@ class ProxyMetrics:
         self.of[family].synced_at_s = self._clock.now()
 
     def register(self, metrics: Metrics) -> None:
+        """Add the proxy's metrics, under kube-proxy's names."""
+
         def by_family(read: Callable[[FamilyMetrics], float]) -> Callable[[], list[Sample]]:
             return lambda: [({"ip_family": family.name}, read(numbers)) for family, numbers in self.of.items()]
 

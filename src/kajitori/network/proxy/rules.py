@@ -173,6 +173,7 @@ def compile_service(
 def _port_of(
     service: Object, port: Mapping[str, Any], slices: list[Object], config: RuleConfig, find: FindBackends
 ) -> _Port:
+    """A port of the Service's spec, with its endpoints."""
     protocol = port.get("protocol") or "TCP"
     label = port.get("name") or ""
     found = find(slices, label, protocol, config.node, config.family)

@@ -87,6 +87,7 @@ def version(config: TableConfig) -> str:
 
 
 def _body(config: TableConfig) -> str:
+    """The declarations of the maps, the sets and the base chains."""
     family = config.family
     ip, icmp, address = family.nft, family.icmp, family.address_type
     quoted_port_bit = (8 + family.header_bytes + 2) * 8
