@@ -12,7 +12,7 @@ from functools import partial
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE, POD, SERVICE
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.objects.pods import is_terminal
+from kajitori.api.objects.pods import as_from_api, is_terminal
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
@@ -279,6 +279,7 @@ class Kubelet:
             if self._static is not None and not is_of_component:
                 self._static.mirrored(kind, pod)
             return
+        pod = as_from_api(pod)
         worker = self.workers.get(uid_of(pod))
         if kind is WatchEventType.DELETED:
             if worker is not None:
@@ -425,7 +426,7 @@ class Kubelet:
         """Give the pod a new worker after its old one has failed."""
         for pod in self._pods.list():
             if uid_of(pod) == uid and uid not in self.workers:
-                self._start_worker(pod)
+                self._start_worker(as_from_api(pod))
 
     def _share_again(self) -> None:
         if self._cgroups is not None:

@@ -4,9 +4,9 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.objects.pod_phase import Progress, restarts_after
 from kajitori.api.objects.pods import ContainerKind
 from kajitori.api.times import parse_timestamp, timestamp
-from kajitori.api.validation.statuses import restarts_after
 from kajitori.api.values.quantity import value
 from kajitori.client.events import NORMAL, WARNING
 from kajitori.kit.backoff import Backoff
@@ -72,6 +72,12 @@ class Container:
     @property
     def last_end(self) -> Object | None:
         return (self.status.get("lastState") or {}).get("terminated")
+
+    @property
+    def progress(self) -> Progress:
+        if ended := self.state.get("terminated"):
+            return Progress.FAILED if ended.get("exitCode") else Progress.SUCCEEDED
+        return Progress.WAITING if "waiting" in self.state and not self.last_end else Progress.ACTIVE
 
     def advance(self) -> None:
         if running := self.state.get("running"):
@@ -187,7 +193,7 @@ class Container:
     def _exit(self, end: Object, ran_s: float) -> None:
         pod, name, restarts = self._turn.pod, self.spec["name"], self.status.get("restartCount", 0)
         is_init = self.kind is ContainerKind.INIT
-        if is_init or not restarts_after(self.spec, {"restartPolicy": "Always"} | pod["spec"], end["exitCode"]):
+        if is_init or not restarts_after(pod["spec"], self.spec, end["exitCode"]):
             self._put({"terminated": end}, ready=is_init)
             return
         self.status = self.status | {"lastState": {"terminated": end}}

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, condition_of, is_deleting
+from kajitori.api.objects.pod_phase import next_phase
 from kajitori.api.objects.pods import TERMINAL, ContainerKind, is_sidecar, is_terminal
 from kajitori.api.objects.resource_claims import FAILED_PREPARE
 from kajitori.api.times import parse_timestamp, timestamp
@@ -62,13 +63,16 @@ def next_status(pod: Object, around: PodInputs, now_s: float) -> Next:
     if is_deleting(pod):
         if any("running" in each.state for each in mains) and not turn.is_due(_stopped_s(pod, around.behaviour)):
             return Next({}, turn.deadlines_s[0])
-        phase = "Failed"
+        has_failed = True
     elif deadline_s and turn.is_due(began_s + deadline_s):
-        phase, status = "Failed", dict(_DEADLINE)
+        has_failed, status = True, dict(_DEADLINE)
         turn.events.append(Event(NORMAL, _DEADLINE["reason"], _DEADLINE["message"]))
     else:
         _advance(turn, inits, mains, extras, began_s)
-        phase = _phase(mains)
+        has_failed = False
+    # A simulated pod keeps its first sandbox, and its last containers end together with it.
+    progress = [each.progress for each in mains]
+    phase = next_phase(old.get("phase", ""), progress, is_initialized=True, has_failed=has_failed, is_in_use=False)
     if phase in TERMINAL:
         turn.deadlines_s.clear()
         for each in (*inits, *mains, *extras):
@@ -131,14 +135,6 @@ def _advance(
             each.wait("PodInitializing" if inits else "ContainerCreating")
         if each.kind in (ContainerKind.INIT, ContainerKind.SIDECAR) and not is_initialized:
             may_start = bool(each.status.get("ready"))
-
-
-def _phase(mains: list[Container]) -> str:
-    if any("waiting" in each.state and not each.last_end for each in mains):
-        return "Pending"
-    if not all("terminated" in each.state for each in mains):
-        return "Running"
-    return "Failed" if any(each.state["terminated"].get("exitCode") for each in mains) else "Succeeded"
 
 
 def _conditions(

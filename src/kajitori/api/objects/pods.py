@@ -82,12 +82,22 @@ def is_active(pod: Object) -> bool:
     return not is_terminal(pod) and pod["metadata"].get("deletionTimestamp") is None
 
 
+def is_static(pod: Object) -> bool:
+    """Whether a node got the pod from another source than the API server. Any user can write the annotation, so this
+    holds only for the kubelet's own copy of a pod: see `as_from_api`."""
+    return annotations_of(pod).get(SOURCE, "api") != "api"
+
+
+def as_from_api(pod: Object) -> Object:
+    """The pod as a node must see it when it came from the API server, whatever source it claims."""
+    if not is_static(pod):
+        return pod
+    return pod | {"metadata": pod["metadata"] | {"annotations": {**annotations_of(pod), SOURCE: "api"}}}
+
+
 def is_critical(pod: Object) -> bool:
-    """Whether the node evicts this pod last: its priority is critical, or it comes from another source than the API
-    server."""
-    if annotations_of(pod).get(SOURCE, "api") != "api":
-        return True
-    return int(pod["spec"].get("priority") or 0) >= CRITICAL_PRIORITY
+    """Whether a node never evicts this pod, and preempts others for it: it is static, or its priority is critical."""
+    return is_static(pod) or int(pod["spec"].get("priority") or 0) >= CRITICAL_PRIORITY
 
 
 class ContainerKind(StrEnum):

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import ip_errors, is_ip, subdomain_errors
 from kajitori.api.meta import Object
+from kajitori.api.objects.pod_phase import restarts_after
 from kajitori.api.objects.pods import may_restart_all
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import Errors, each, must, unsupported
@@ -213,19 +214,8 @@ def _resurrected(field: str, status: Object, before: Object, spec: Object) -> Er
         if ended is None or again is None or (again.get("state") or {}).get("terminated") is not None:
             continue
         container = containers.get(was.get("name"))
-        if container is None or not restarts_after(container, spec, ended.get("exitCode") or 0):
+        if container is None or not restarts_after(spec, container, ended.get("exitCode") or 0):
             yield forbidden(f"status.{field}[{index}].state", "may not be transitioned to non-terminated state")
-
-
-def restarts_after(container: Object, spec: Object, exit_code: int) -> bool:
-    """Whether a container that has ended with this code may run again."""
-    for rule in container.get("restartPolicyRules") or ():
-        codes = rule.get("exitCodes") or {}
-        inside = exit_code in (codes.get("values") or ())
-        if inside == (codes.get("operator") == "In"):
-            return True
-    policy = container.get("restartPolicy") or spec.get("restartPolicy")
-    return bool(policy == "Always" or (policy == "OnFailure" and exit_code != 0))
 
 
 def _claim_statuses(status: Object, spec: Object) -> Errors:

@@ -94,7 +94,8 @@ class VolumeController(Controller):
         policy, spec = volume["spec"].get("persistentVolumeReclaimPolicy") or "Retain", volume["spec"]
         if is_deleting(volume) or policy == "Retain":
             return None
-        if policy == "Delete" and annotations_of(volume).get(PROVISIONED_BY_ANNOTATION):
+        has_provisioner = "csi" in spec or annotations_of(volume).get(PROVISIONED_BY_ANNOTATION)
+        if policy == "Delete" and has_provisioner:
             # The volume's provisioner sees that it is released, and deletes it.
             return None
         if policy == "Delete" and "hostPath" in spec and self.context.settings.removes_host_paths:

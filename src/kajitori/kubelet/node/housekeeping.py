@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress
 
 from kajitori.api.meta import name_of, namespace_of
-from kajitori.api.objects.pods import is_terminal
+from kajitori.api.objects.pods import is_critical
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits
@@ -31,6 +31,7 @@ from kajitori.kubelet.node.headroom import read_headroom
 from kajitori.kubelet.node.log_rotation import is_too_large, rotate
 from kajitori.kubelet.node.pod_usage import VOLUMES, usage_by_pod
 from kajitori.kubelet.pods.container_spec import log_path
+from kajitori.kubelet.pods.lifecycle import is_ending
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.kubelet.pods.termination import spec_grace_s
 from kajitori.kubelet.pods.worker import PodWorker
@@ -109,7 +110,7 @@ class Housekeeping:
 
     async def _hold_to_limits(self) -> None:
         """End the pods that have written more to the disk than they may."""
-        limited = [worker for worker in self._staying() if is_limited(worker.state.pod)]
+        limited = [worker for worker in self._evictable() if is_limited(worker.state.pod)]
         if not limited:
             return
         layers = {usage.container_id: usage.disk_used_bytes for usage in await self._runtime.usage()}
@@ -125,9 +126,10 @@ class Housekeeping:
                 worker.stop(PodEnd("Evicted", why, 0.0, disrupted=False))
                 self._metrics.evictions.add("ephemeralpodfs.limit")
 
-    def _staying(self) -> Iterator[PodWorker]:
+    def _evictable(self) -> Iterator[PodWorker]:
+        """The pods that any eviction may choose. Nothing would start a critical pod again, above all a static one."""
         for worker in self._workers():
-            if not worker.state.is_leaving and worker.state.end is None and not is_terminal(worker.state.pod):
+            if not is_ending(worker.state) and not is_critical(worker.state.pod):
                 yield worker
 
     # --- images
@@ -168,7 +170,7 @@ class Housekeeping:
         await self._evict(mark, headroom)
 
     async def _evict(self, mark: Threshold, headroom: Headroom) -> None:
-        running = {worker.state.uid: worker for worker in self._staying()}
+        running = {worker.state.uid: worker for worker in self._evictable()}
         states = [worker.state for worker in running.values()]
         used = await usage_by_pod(mark.signal, states, self._config, self._runtime)
         totals = {uid: sum(parts.values()) for uid, parts in used.items()}

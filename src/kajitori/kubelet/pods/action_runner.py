@@ -48,6 +48,8 @@ from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, exceeded, outdated_amounts, resizable, shrinks_memory
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.pods.state import PodEnd, PodState, Waiting, container_named
+from kajitori.kubelet.pods.stop_notes import StopNotes
+from kajitori.kubelet.pods.stops import STOP_RULES, StopReason
 from kajitori.kubelet.pods.termination import STOP_MIN_S, spec_grace_s
 from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, has_own_users, reject_without_support, user_range
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
@@ -98,6 +100,8 @@ class PodActions:
                 lambda: node_files(context.config),
             ),
         )
+        self._notes = StopNotes(context.config.pod_dir(state.uid), state)
+        self._notes.load()
         self.starter = ContainerStarter(context, state, self._volumes)
         self.allocating: asyncio.Task[None] | None = None
         """The task that waits for device plugins, which may be cancelled meanwhile."""
@@ -107,7 +111,9 @@ class PodActions:
         return self._volumes.mounted
 
     async def perform(self, action: Action, status_written: Drained) -> None:  # noqa: C901
-        """Raises ActionFailed."""
+        """Run one action. Raises ActionFailed."""
+        # The reason for a stop is saved before the signal: after the exit, the next agent could not find it out.
+        self._notes.save()
         try:
             match action:
                 case MountVolumes():
@@ -332,7 +338,9 @@ class PodActions:
 
     async def _end_at_once(self, container_id: str, name: str) -> None:
         """End the container while it is still starting, so that it never counts as one that runs well."""
-        self._record_event("Normal", "Killing", "FailedPostStartHook", name)
+        self._state.stops[container_id] = StopReason.POST_START
+        self._notes.save()
+        self._record_event("Normal", "Killing", STOP_RULES[StopReason.POST_START].message, name)
         clock = self._context.clock
         deadline_s = clock.monotonic() + spec_grace_s(self._state.pod)
         await self._pre_stop(PreStop(container_id, name, deadline_s - clock.monotonic()))

@@ -1,11 +1,13 @@
 """One entry of status.containerStatuses, from the runtime's records and the agent's memory."""
 
 from kajitori.api.meta import Object
+from kajitori.api.objects.pod_phase import restarts_after
 from kajitori.api.objects.pods import ContainerKind
 from kajitori.api.times import timestamp
-from kajitori.kubelet.pods.lifecycle import is_replaced, is_started
+from kajitori.kubelet.pods.lifecycle import is_interrupted, is_started
 from kajitori.kubelet.pods.resizing import applied, in_force
 from kajitori.kubelet.pods.state import PodState, Waiting, kind_of, reported_containers
+from kajitori.kubelet.pods.stops import StopReason
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 RUNTIME_NAME = "containerd"
@@ -39,7 +41,7 @@ def _waiting(waiting: Waiting) -> Object:
 
 
 def container_status(state: PodState, container: Object, *, ending: bool) -> Object:
-    """`ending` says that the pod will start no more containers."""
+    """The container's entry in the status. `ending` says that the pod will start no more containers."""
     name = container["name"]
     kind = kind_of(state.spec, name)
     records = state.records(name)
@@ -94,12 +96,20 @@ def _state(state: PodState, newest: ContainerRecord | None, container: Object, *
     waiting = state.waiting.get(name)
     if newest is not None and newest.state is ContainerState.RUNNING and (ending or not state.is_starting(name)):
         return {"running": {"startedAt": timestamp(newest.started_s)}}
-    # The API server does not let an ended container run again, so the end of one that is being replaced is not
-    # reported.
-    will_run = waiting is not None or is_replaced(state, container, newest)
-    if newest is not None and newest.state is ContainerState.EXITED and (ending or not will_run):
-        return {"terminated": terminated(newest)}
+    if newest is not None and newest.state is ContainerState.EXITED:
+        is_shown_as_waiting = waiting is not None or _hides_its_end(state, container, newest)
+        if ending or not is_shown_as_waiting:
+            return {"terminated": terminated(newest)}
     return _waiting(waiting or _default_waiting(state))
+
+
+def _hides_its_end(state: PodState, container: Object, ended: ContainerRecord) -> bool:
+    """Whether a run that the node has interrupted is shown as waiting for the next one. The API server would reject
+    that next run once it has seen an exit code that the policy does not restart."""
+    if not is_interrupted(state, container, ended):
+        return False
+    is_replaced = state.stops[ended.id] is StopReason.NEW_DEFINITION
+    return is_replaced or not restarts_after(state.spec, container, ended.exit_code)
 
 
 def _last_state(
@@ -116,7 +126,7 @@ def _last_state(
 
 
 def _restart_count(state: PodState, name: str) -> int:
-    """The restart count never goes back, though old records are removed."""
+    """How often the container has been restarted. It never goes back, though old records are removed."""
     reported = (s.get("restartCount") or 0 for s in reported_containers(state.pod) if s["name"] == name)
     return max(state.attempts.get(name, 0), *reported, 0)
 

@@ -1,7 +1,7 @@
 """The last status of a pod that has ended: nothing in it still waits (upstream's `TerminatePod`)."""
 
-from kajitori.api.meta import Object, annotations_of
-from kajitori.api.objects.pods import SOURCE, TERMINAL, is_sidecar
+from kajitori.api.meta import Object
+from kajitori.api.objects.pods import TERMINAL, is_sidecar, is_static
 from kajitori.kubelet.pods.state import LOST_EXIT_CODE, LOST_REASON
 
 NEVER_SEEN = "The container could not be located when the pod was terminated"
@@ -18,7 +18,7 @@ def final_status(pod: Object, status: Object) -> Object:
     if inits:
         reached = max((number for number, init in enumerate(inits, 1) if _has_begun(init)), default=1)
         found["initContainerStatuses"] = [*map(_ended, inits[:reached]), *inits[reached:]]
-    if status["phase"] not in TERMINAL and annotations_of(pod).get(SOURCE, "api") == "api":
+    if status["phase"] not in TERMINAL and not is_static(pod):
         found["phase"] = "Failed"
     return found
 

@@ -5,6 +5,7 @@ current state alone. Actions that are already running (`state.busy`) are not pla
 """
 
 from kajitori.api.meta import Object
+from kajitori.api.objects.pod_phase import restart_policy_of
 from kajitori.api.objects.pods import ContainerKind, is_sidecar, is_terminal
 from kajitori.api.values.go_durations import go_duration
 from kajitori.kubelet.pods.actions import (
@@ -25,7 +26,8 @@ from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, differs, needs_restart
 from kajitori.kubelet.pods.restart_all import is_restarting_all, restart_all
 from kajitori.kubelet.pods.restart_policy import next_turn, restarts
-from kajitori.kubelet.pods.state import KillRequest, PodEnd, PodState, Waiting, container_named
+from kajitori.kubelet.pods.state import PodEnd, PodState, Waiting, container_named
+from kajitori.kubelet.pods.stops import STOP_RULES, StopReason
 from kajitori.kubelet.pods.termination import STOP_MIN_S, end, kill, kill_all, spec_grace_s
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
@@ -36,36 +38,43 @@ REPLACEMENT_MAX_S = 10.0
 
 
 def decide(state: PodState, now_s: float) -> Plan:
-    """`now_s` is monotonic, like every moment in `state`, because wall clocks are adjusted at times. Notes in `state`
-    what it has begun to wait for; the next actions are in the plan."""
+    """The next actions for a pod. Notes in `state` what it has begun to wait for.
+
+    `now_s` is monotonic, like every moment in `state`, because wall clocks are adjusted at times.
+    """
     plan = Plan()
     if not state.observed or state.finished:
         return plan
     _check_deadline(state, now_s, plan)
-    if state.is_leaving or state.end or is_over(state):
+    if is_ending(state):
         end(state, now_s, plan)
     else:
         _compute_pod_actions(state, now_s, plan)
         _hold_status(state, now_s, plan)
-    free = [a for a in plan.actions if a.key not in state.busy]
-    plan.actions = [a for a in free if _is_due(state, a, now_s, plan)]
+    free = [action for action in plan.actions if action.key not in state.busy]
+    plan.actions = [action for action in free if _is_due(state, action, now_s, plan)]
     return plan
 
 
 def _hold_status(state: PodState, now_s: float, plan: Plan) -> None:
-    """Upstream replaces a container in one step, without a status in between, so a pod stays ready unless a probe
-    fails. A replacement that fails or takes long is reported."""
-    for name in state.replacing - state.waiting.keys():
-        container, records = container_named(state.spec, name) or {}, state.records(name)
-        is_running = records and records[0].state is ContainerState.RUNNING and not state.is_starting(name)
-        ended_s = next((at_s for at_s in map(state.ended_s, records) if at_s is not None), None)
-        if ended_s is None or is_running or container.get("readinessProbe") or now_s >= ended_s + REPLACEMENT_MAX_S:
+    """Keep the last status while a container is replaced by one with a new image.
+
+    Upstream replaces it in one step, without a status in between, so a pod stays ready unless a probe fails. A
+    replacement that fails or takes long is reported.
+    """
+    for name, ended in state.last_ended.items():
+        if state.stops.get(ended.id) is not StopReason.NEW_DEFINITION or name in state.waiting:
             continue
-        plan.holds_status = True
-        plan.wake(ended_s + REPLACEMENT_MAX_S)
+        is_replaced = any(record.name == name for record in state.running()) and not state.is_starting(name)
+        has_probe = (container_named(state.spec, name) or {}).get("readinessProbe")
+        until_s = (state.ended_s(ended) or 0.0) + REPLACEMENT_MAX_S
+        if not is_replaced and not has_probe and now_s < until_s:
+            plan.holds_status = True
+            plan.wake(until_s)
 
 
 def _is_due(state: PodState, action: Action, now_s: float, plan: Plan) -> bool:
+    """Whether the action's back-off is over. If not, the plan wakes the worker when it is."""
     at_s = state.retry_at_s.get(action.key, 0.0)
     if at_s > now_s:
         plan.wake(at_s)
@@ -74,6 +83,7 @@ def _is_due(state: PodState, action: Action, now_s: float, plan: Plan) -> bool:
 
 
 def _check_deadline(state: PodState, now_s: float, plan: Plan) -> None:
+    """End the pod if its `activeDeadlineSeconds` have passed."""
     limit = state.spec.get("activeDeadlineSeconds")
     if limit is None or state.end or state.began_s is None or is_over(state):
         return
@@ -84,6 +94,11 @@ def _check_deadline(state: PodState, now_s: float, plan: Plan) -> None:
         plan.wake(state.began_s + limit)
 
 
+def is_ending(state: PodState) -> bool:
+    """Whether the pod will start no more containers."""
+    return state.is_leaving or state.end is not None or is_over(state)
+
+
 def is_over(state: PodState) -> bool:
     """Whether every container has terminated permanently (or the API already says that the pod has)."""
     if is_terminal(state.pod):
@@ -92,27 +107,29 @@ def is_over(state: PodState) -> bool:
         return False
     if init_failed(state):
         return True
-    mains = state.spec["containers"]
-    return all(
-        (record := state.latest(c["name"])) is not None
-        and record.state is ContainerState.EXITED
-        and not restarts(state.spec, c, record)
-        and not is_replaced(state, c, record)
-        for c in mains
-    )
+    return all(has_ended_for_good(state, container) for container in state.spec["containers"])
 
 
-def is_replaced(state: PodState, container: Object, record: ContainerRecord | None) -> bool:
-    """Whether this run was ended to make way for another definition. One that ended by itself is not repeated for
-    that."""
-    return record is not None and container["name"] in state.replacing and has_changed(container, record)
+def has_ended_for_good(state: PodState, container: Object) -> bool:
+    """Whether a main container has exited, and will not run again."""
+    record = state.latest(container["name"])
+    if record is None or record.state is not ContainerState.EXITED:
+        return False
+    return not restarts(state.spec, container, record) and not is_interrupted(state, container, record)
+
+
+def is_interrupted(state: PodState, container: Object, record: ContainerRecord) -> bool:
+    """Whether the node stopped this run for a reason that makes the container run again, whatever its exit code."""
+    reason = state.stops.get(record.id)
+    return reason is not None and restart_policy_of(state.spec, container) in STOP_RULES[reason].restarts_under
 
 
 def init_failed(state: PodState) -> bool:
     """Whether an init container has failed and will not be tried again."""
     for container in state.spec.get("initContainers") or ():
         record = state.latest(container["name"])
-        if record and record.state is ContainerState.EXITED and record.exit_code != 0 and not is_sidecar(container):
+        has_failed = record is not None and record.state is ContainerState.EXITED and record.exit_code != 0
+        if has_failed and not is_sidecar(container):
             return not restarts(state.spec, container, record, init=True)
     return False
 
@@ -124,7 +141,7 @@ def _compute_pod_actions(state: PodState, now_s: float, plan: Plan) -> None:
     """Add the next steps of a pod that should run to the plan."""
     _remove_dead_containers(state, plan)
     _resize(state, plan)
-    _kill_unwanted_containers(state, plan, now_s)
+    _stop_unwanted_containers(state, now_s, plan)
     if not state.volumes_mounted:
         plan.actions.append(MountVolumes())
         return
@@ -144,17 +161,21 @@ def _start_main_containers(state: PodState, now_s: float, plan: Plan) -> None:
     """Start the main containers one after the other, each after the postStart hook of the one before, because proxies
     rely on that. A container that cannot start, or waits after a crash, does not block the next."""
     for container in state.spec["containers"]:
+        if state.is_starting(container["name"]):
+            return
         record = state.latest(container["name"])
-        is_starting = state.is_starting(container["name"])
-        if not is_starting and record and record.state is ContainerState.RUNNING:
+        may_run = record is not None and record.state in (ContainerState.RUNNING, ContainerState.UNKNOWN)
+        if may_run or has_ended_for_good(state, container):
             continue
-        wanted = restarts(state.spec, container, record) or is_replaced(state, container, record)
-        if is_starting or (wanted and _start(state, container, ContainerKind.MAIN, now_s, plan)):
+        if _start(state, container, ContainerKind.MAIN, now_s, plan):
             return
 
 
 def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
-    if any(True for _ in state.running()):
+    """Plan the pod's first sandbox, or replace one that has died, after stopping the containers that are left in it."""
+    if any(state.running()):
+        for record in state.running():
+            state.request_stop(record, StopReason.LOST_SANDBOX)
         kill_all(state, now_s + spec_grace_s(state.pod), plan, now_s)
         return
     old = state.sandboxes[0] if state.sandboxes else None
@@ -163,7 +184,8 @@ def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
         state.end = PodEnd("", "")
         plan.wake(now_s)
         return
-    if old is not None and "sandbox" not in state.busy and state.retry_at_s.get("sandbox", 0.0) <= now_s:
+    begins_now = CreateSandbox.key not in state.busy and state.retry_at_s.get(CreateSandbox.key, 0.0) <= now_s
+    if old is not None and begins_now:
         plan.actions.append(
             Report("Normal", "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")
         )
@@ -177,6 +199,7 @@ def _init_done(state: PodState, now_s: float, plan: Plan) -> bool:
     mains_began = any(state.in_sandbox(c["name"]) for c in state.spec["containers"])
     for index, container in enumerate(inits):
         record = state.in_sandbox(container["name"])
+        # A later container proves that this one had its turn, even if the runtime has lost its record.
         passed = mains_began or any(state.in_sandbox(later["name"]) for later in inits[index + 1 :])
         if is_sidecar(container):
             if record is None or record.state is not ContainerState.RUNNING:
@@ -186,12 +209,16 @@ def _init_done(state: PodState, now_s: float, plan: Plan) -> bool:
             elif not passed and not is_started(state, record):
                 return False
             continue
-        if passed or (record and record.state is ContainerState.EXITED and record.exit_code == 0):
+        if passed or has_succeeded(record):
             continue
         if record is None or restarts(state.spec, container, record, init=True):
             _start(state, container, ContainerKind.INIT, now_s, plan)
         return False
     return True
+
+
+def has_succeeded(record: ContainerRecord | None) -> bool:
+    return record is not None and record.state is ContainerState.EXITED and record.exit_code == 0
 
 
 def is_started(state: PodState, record: ContainerRecord) -> bool:
@@ -203,9 +230,8 @@ def is_started(state: PodState, record: ContainerRecord) -> bool:
 def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float, plan: Plan) -> bool:
     """Start the container if it is due. Returns whether it starts now, or is about to."""
     name = container["name"]
-    action_key = f"container {name}"
     record = state.latest(name)
-    if action_key in state.busy:
+    if state.is_starting(name):
         return True
     # A new image starts without the back-off that the old one had earned.
     is_new = record is not None and has_changed(container, record)
@@ -220,26 +246,32 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
             text = f"Back-off restarting failed container {name} in pod {state.full_name}"
             plan.actions.append(Report("Warning", "BackOff", text, name))
         return False
-    plan.actions.append(StartContainer(name, kind, state.next_attempt(name)))
-    if state.retry_at_s.get(action_key, 0.0) > now_s:
+    start = StartContainer(name, kind, state.next_attempt(name))
+    plan.actions.append(start)
+    if state.retry_at_s.get(start.key, 0.0) > now_s:
+        # The last start has failed, for example without an image. Waiting for the retry is no further crash.
         return False
     state.backoffs[name] = turn.after
     return True
 
 
-def _kill_unwanted_containers(state: PodState, plan: Plan, now_s: float) -> None:
-    for record in list(state.running()):
-        wish = state.kill_requests.get(record.id)
-        container = container_named(state.spec, record.name)
-        if container is None or not has_changed(container, record):
-            if not state.is_starting(record.name):
-                state.replacing.discard(record.name)
-        elif wish is None:
-            state.replacing.add(record.name)
-            wish = KillRequest("Killing", f"Container {record.name} definition changed, will be restarted")
-        if wish is not None:
-            grace_s = wish.grace_s if wish.grace_s is not None else spec_grace_s(state.pod)
-            kill(state, record, now_s + grace_s, wish.message, plan, now_s)
+def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None:
+    """Plan the next step of each stop that has a reason in `state.stops`."""
+    for record in state.running():
+        container = container_named(state.spec, record.name) or {}
+        if container and has_changed(container, record):
+            state.request_stop(record, StopReason.NEW_DEFINITION)
+        reason = state.stops.get(record.id)
+        # A lost sandbox stops its containers in their order, and a failed postStart hook is part of the start.
+        is_stopped_elsewhere = reason is StopReason.LOST_SANDBOX or (
+            reason is StopReason.POST_START and state.is_starting(record.name)
+        )
+        if reason is None or is_stopped_elsewhere:
+            continue
+        rule = STOP_RULES[reason]
+        probe = container.get(rule.probe) or {}
+        grace_s = probe.get("terminationGracePeriodSeconds", spec_grace_s(state.pod))
+        kill(state, record, now_s + grace_s, rule.message.format(record.name), plan, now_s)
     for record in (record for records in state.containers.values() for record in records):
         if record.state is ContainerState.UNKNOWN:
             # The container may still run, and only one that is known to have ended is replaced.
@@ -247,6 +279,7 @@ def _kill_unwanted_containers(state: PodState, plan: Plan, now_s: float) -> None
 
 
 def _resize(state: PodState, plan: Plan) -> None:
+    """Give running containers the resources that the pod was granted: in place, one at a time, or by a restart."""
     for record in state.running():
         container = container_named(state.spec, record.name)
         have = applied(record, state.resized)
@@ -258,8 +291,7 @@ def _resize(state: PodState, plan: Plan) -> None:
             state.resize_generation = state.pod["metadata"].get("generation") or 0
         if needs_restart(state.pod, container, have):
             state.resizing.add(record.name)
-            message = f"Container {record.name} resize requires restart"
-            state.kill_requests.setdefault(record.id, KillRequest("Killing", message))
+            state.request_stop(record, StopReason.RESIZE)
         else:
             plan.actions.append(ResizeContainer(record.id, record.name))
             return
@@ -271,6 +303,7 @@ def _resize(state: PodState, plan: Plan) -> None:
 
 
 def _remove_dead_containers(state: PodState, plan: Plan) -> None:
+    """Remove the runs whose logs nobody can ask for any more, and the old sandboxes that hold no other runs."""
     kept_sandboxes = {state.sandboxes[0].id} if state.sandboxes else set()
     for records in state.containers.values():
         for record in records[1 + DEAD_CONTAINERS_KEPT :]:

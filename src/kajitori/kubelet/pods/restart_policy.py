@@ -3,17 +3,18 @@
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object
+from kajitori.api.objects.pod_phase import RESTART, RESTART_ALL, restarts_after, rule_action
 from kajitori.kubelet.pods.state import CrashBackoff
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 BACKOFF_INITIAL_S = 10.0
 BACKOFF_MAX_S = 300.0
 FORGOTTEN_S = 600.0
-RESTART, RESTART_ALL = "Restart", "RestartAllContainers"
 
 
 def restarts(spec: Object, container: Object, record: ContainerRecord | None, *, init: bool = False) -> bool:
-    """Whether to start it (again). An init container that succeeded never runs again in the same sandbox."""
+    """Whether to start a container whose newest run is `record`. An init container that has succeeded runs again only
+    by a restart rule."""
     if record is None or record.state is ContainerState.CREATED:
         return True
     if record.state in (ContainerState.RUNNING, ContainerState.UNKNOWN):
@@ -21,24 +22,6 @@ def restarts(spec: Object, container: Object, record: ContainerRecord | None, *,
     if init and record.exit_code == 0 and container.get("restartPolicy") != "Always":
         return rule_action(container, 0) in (RESTART, RESTART_ALL)
     return restarts_after(spec, container, record.exit_code)
-
-
-def restarts_after(spec: Object, container: Object, exit_code: int) -> bool:
-    """Whether a container that ended with this code may run again at all; the API server checks statuses by this
-    rule."""
-    if rule_action(container, exit_code) in (RESTART, RESTART_ALL):
-        return True
-    policy = container.get("restartPolicy") or spec.get("restartPolicy") or "Always"
-    return bool(policy == "Always" or (policy == "OnFailure" and exit_code != 0))
-
-
-def rule_action(container: Object, exit_code: int) -> str:
-    """The action of the first rule of the container that matches this exit code; "" when none does."""
-    for rule in container.get("restartPolicyRules") or ():
-        codes = rule.get("exitCodes") or {}
-        if (exit_code in (codes.get("values") or ())) == (codes.get("operator") == "In"):
-            return str(rule.get("action") or "")
-    return ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +36,8 @@ class NextStart:
 def next_turn(
     backoff: CrashBackoff | None, ended_s: float | None, now_s: float, max_s: float = BACKOFF_MAX_S
 ) -> NextStart:
-    """The first restart is immediate, then the wait is 10 s, doubling up to `max_s`. Ten quiet minutes reset it."""
+    """When a container that ended at `ended_s` may start again. The first restart is immediate; then the wait is 10 s,
+    doubling up to `max_s`. Ten quiet minutes reset it."""
     first = CrashBackoff(min(BACKOFF_INITIAL_S, max_s), now_s)
     if ended_s is None:
         return NextStart(now_s, 0.0, backoff or CrashBackoff(0.0, now_s))

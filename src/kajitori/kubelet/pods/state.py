@@ -8,8 +8,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from kajitori.api.meta import Object, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.objects.pods import ContainerKind, is_sidecar, may_restart_all
+from kajitori.api.objects.pods import ContainerKind, containers_of, is_sidecar, may_restart_all
 from kajitori.api.times import parse_timestamp
+from kajitori.kubelet.pods.stops import STOP_RULES, StopReason
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, SandboxRecord
 
 LOST_EXIT_CODE, LOST_REASON = 137, "ContainerStatusUnknown"
@@ -39,15 +40,6 @@ class PodEnd:
     grace_s: float | None = None
     disrupted: bool = True
     """Whether the pod itself is not to blame, which matters to budgets and to Jobs' failure policies."""
-
-
-@dataclass(frozen=True, slots=True)
-class KillRequest:
-    """A request to end a container although its pod stays."""
-
-    reason: str
-    message: str
-    grace_s: float | None = None
 
 
 @dataclass(slots=True)
@@ -94,8 +86,8 @@ class PodState:
     """The last run whose record is gone, by container name. It counts as ended: a restart policy may repeat it."""
     resizing: set[str] = field(default_factory=set)
     """Names of containers that get their new resources by a restart."""
-    replacing: set[str] = field(default_factory=set)
-    """Names of containers that were ended because their definition changed: they run again whatever the policy is."""
+    stops: dict[str, StopReason] = field(default_factory=dict)
+    """Why the node stops or has stopped a run although the pod stays, by the container's id."""
     busy: set[str] = field(default_factory=set)
     """Keys of the actions in progress."""
     retry_at_s: dict[str, float] = field(default_factory=dict)
@@ -106,7 +98,6 @@ class PodState:
     backoffs: dict[str, CrashBackoff] = field(default_factory=dict)
     probes: dict[str, ProbeState] = field(default_factory=dict)
     """The results of probes, by container id."""
-    kill_requests: dict[str, KillRequest] = field(default_factory=dict)
     kill_deadlines_s: dict[str, float] = field(default_factory=dict)
     """When a container that is being stopped will be killed, by its id."""
     pre_stopped: dict[str, bool] = field(default_factory=dict)
@@ -135,8 +126,18 @@ class PodState:
     """The status that was reported last, which the object may not show yet."""
 
     def is_starting(self, name: str) -> bool:
-        """A container that runs does not count as running until its postStart hook has ended."""
+        """Whether the container's start is in progress, which lasts until its postStart hook has ended."""
         return f"container {name}" in self.busy
+
+    @property
+    def may_run_something(self) -> bool:
+        """Whether a container runs, or a start in progress may still make one run."""
+        return any(self.running()) or any(self.is_starting(each["name"]) for each in containers_of(self.spec))
+
+    def request_stop(self, record: ContainerRecord, reason: StopReason) -> None:
+        """Note that a running container is to stop, if the reason applies to its kind. The first reason stays."""
+        if kind_of(self.spec, record.name) in STOP_RULES[reason].kinds:
+            self.stops.setdefault(record.id, reason)
 
     @property
     def uid(self) -> str:
@@ -158,14 +159,16 @@ class PodState:
 
     @property
     def is_leaving(self) -> bool:
+        """Whether the pod is being deleted."""
         return self.removed or is_deleting(self.pod)
 
     def latest(self, name: str) -> ContainerRecord | None:
+        """The newest run of a container, in any sandbox."""
         records = self.records(name)
         return records[0] if records else None
 
     def records(self, name: str) -> list[ContainerRecord]:
-        """Newest first."""
+        """The runs of a container, the newest first. A lost one is among them."""
         lost = self.lost.get(name)
         return ([lost] if lost else []) + self.containers.get(name, [])
 
@@ -208,30 +211,49 @@ class PodState:
 
     def take_records(self, sandboxes: Sequence[SandboxRecord], containers: Sequence[ContainerRecord]) -> None:
         """Take in the records that the runtime has now."""
-        ran = {run.name: run for run in (self._latest_runs() if self.observed else reported_runs(self.pod))}
+        known_runs = list(self._latest_runs() if self.observed else reported_runs(self.pod))
         # Sorted by number rather than by time: after a clock was set back, the newest looks old.
         self.sandboxes = sorted(sandboxes, key=lambda box: box.attempt, reverse=True)
-        by_name: dict[str, list[ContainerRecord]] = {}
+        self.containers = {}
         for record in sorted(containers, key=lambda record: record.attempt, reverse=True):
-            by_name.setdefault(record.name, []).append(record)
-        self.containers = by_name
-        gone = {} if self.restarting_all else self.lost | {name: _as_lost(run) for name, run in ran.items()}
-        self.lost = {
-            name: run for name, run in gone.items() if all(r.attempt < run.attempt for r in by_name.get(name, ()))
-        }
-        for name, records in by_name.items():
-            self.attempts[name] = max(self.attempts.get(name, 0), records[0].attempt)
-            if ended := next((r for r in records if r.state is ContainerState.EXITED), None):
-                if (last := self.last_ended.get(name)) and last.attempt < ended.attempt:
-                    self.ended_before[name] = last
-                self.last_ended[name] = ended
-        for name, run in self.lost.items():
-            self.attempts[name], self.last_ended[name] = max(self.attempts.get(name, 0), run.attempt), run
-        alive = {record.id for record in self.running()}
-        for memory in (self.probes, self.kill_requests, self.kill_deadlines_s, self.pre_stopped, self.resized):
-            for container_id in [key for key in memory if key not in alive]:
-                del memory[container_id]
+            self.containers.setdefault(record.name, []).append(record)
+        self._find_lost_runs(known_runs)
+        self._remember_runs()
+        self._forget_past_runs()
         self.observed = True
+
+    def _find_lost_runs(self, known_runs: Sequence[ContainerRecord]) -> None:
+        """A known run is lost when the runtime has neither its record nor that of a later run."""
+        candidates = {} if self.restarting_all else self.lost | {run.name: _as_lost(run) for run in known_runs}
+        self.lost = {
+            name: run
+            for name, run in candidates.items()
+            if all(record.attempt < run.attempt for record in self.containers.get(name, ()))
+        }
+
+    def _remember_runs(self) -> None:
+        """Keep what the status needs when the records have been removed."""
+        for name, records in self.containers.items():
+            self.attempts[name] = max(self.attempts.get(name, 0), records[0].attempt)
+            ended = [record for record in records if record.state is ContainerState.EXITED]
+            if not ended:
+                continue
+            last = self.last_ended.get(name)
+            if last is not None and last.attempt < ended[0].attempt:
+                self.ended_before[name] = last
+            self.last_ended[name] = ended[0]
+        for name, run in self.lost.items():
+            self.attempts[name] = max(self.attempts.get(name, 0), run.attempt)
+            self.last_ended[name] = run
+
+    def _forget_past_runs(self) -> None:
+        running = {record.id for record in self.running()}
+        for memory in (self.probes, self.kill_deadlines_s, self.pre_stopped, self.resized):
+            for container_id in memory.keys() - running:
+                del memory[container_id]
+        # The reason for a stop is needed after the exit, to decide about the restart.
+        known = {record.id for name in self.attempts for record in self.records(name)}
+        self.stops = {container_id: reason for container_id, reason in self.stops.items() if container_id in known}
 
 
 def reported_containers(pod: Object) -> Iterator[Object]:

@@ -15,7 +15,8 @@ from pathlib import Path
 
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, annotations_of, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.pods import is_static
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
@@ -105,7 +106,9 @@ class StaticPods:
             self._mirrors.pop(key, None)
         else:
             self._mirrors[key] = mirror
-            if worker := self._workers.get(annotations_of(mirror)[ANNOTATION_MIRROR_POD]):
+            # Any user can write the annotation, and must not get the status of another pod by naming its uid.
+            worker = self._workers.get(annotations_of(mirror)[ANNOTATION_MIRROR_POD])
+            if worker is not None and is_static(worker.state.pod) and key_of(worker.state.pod) == key_of(mirror):
                 worker.mirrored(mirror)
         self.changed()
 

@@ -4,23 +4,22 @@ from dataclasses import dataclass
 from operator import itemgetter
 
 from kajitori.api.meta import Object, condition_is, condition_of, set_condition
+from kajitori.api.objects.pod_phase import Progress, next_phase, restarts_after
 from kajitori.api.objects.pods import TERMINAL, is_sidecar, may_restart_all, qos_class
 from kajitori.api.times import timestamp
 from kajitori.kubelet.pods.actions import TearDown
 from kajitori.kubelet.pods.container_status import container_status
 from kajitori.kubelet.pods.final_status import final_status
 from kajitori.kubelet.pods.granted import IN_PROGRESS, PENDING
-from kajitori.kubelet.pods.lifecycle import init_failed, is_over, is_replaced, is_started
+from kajitori.kubelet.pods.lifecycle import has_ended_for_good, has_succeeded, init_failed, is_ending, is_started
 from kajitori.kubelet.pods.resource_status import pod_resources
 from kajitori.kubelet.pods.restart_all import CONDITION as RESTARTING_ALL
-from kajitori.kubelet.pods.restart_policy import restarts, restarts_after
 from kajitori.kubelet.pods.state import PodState
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 RESIZES = (PENDING, IN_PROGRESS)
 DISRUPTIONS = ("Evicted", "Preempting", "Terminated")
 EVICTED_BY_NODE = "TerminationByKubelet"
-MAY_RUN = (ContainerState.RUNNING, ContainerState.UNKNOWN)
 OWNED_CONDITIONS = (
     *RESIZES,
     "PodReadyToStartContainers",
@@ -48,7 +47,7 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
         return _rejection(state, now)
     if _is_history(state, old):
         return old
-    ending = state.is_leaving or state.end is not None or is_over(state)
+    ending = is_ending(state)
     inits = [_status_of(state, c, "initContainerStatuses", old, ending) for c in spec.get("initContainers") or ()]
     mains = [_status_of(state, c, "containerStatuses", old, ending) for c in spec["containers"]]
     extras = [container_status(state, c, ending=ending) for c in spec.get("ephemeralContainers") or ()]
@@ -71,7 +70,7 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
     ips = _pod_ips(state, node, old)
     if ips:
         status |= {"podIP": ips[0], "podIPs": [{"ip": ip} for ip in ips]}
-    if state.end is not None and state.end.reason:
+    if phase in TERMINAL and state.end is not None and state.end.reason:
         status |= {"reason": state.end.reason, "message": state.end.message}
     elif phase in TERMINAL and phase == old.get("phase"):  # an earlier agent may have ended the pod
         status |= {"reason": old.get("reason"), "message": old.get("message")}
@@ -80,8 +79,8 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
 
 
 def _status_of(state: PodState, container: Object, field: str, old: Object, ending: bool) -> Object:
-    """A container that was reported as permanently terminated keeps that status, though it may run again in a new
-    sandbox."""
+    """The container's status. One that was reported as permanently terminated keeps that status, though it may run
+    again in a new sandbox, because the API server rejects any other."""
     status = container_status(state, container, ending=ending)
     reported = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)
     ended = ((reported or {}).get("state") or {}).get("terminated")
@@ -114,6 +113,7 @@ def _is_history(state: PodState, old: Object) -> bool:
 
 
 def _rejected(state: PodState) -> bool:
+    """Whether the node has rejected the pod before anything of it ran."""
     return state.end is not None and not state.admitted and not state.containers and not state.sandboxes
 
 
@@ -139,64 +139,45 @@ def _pod_ips(state: PodState, node: NodeAddress, old: Object) -> list[str]:
 
 
 def _phase(state: PodState, old: Object) -> str:
-    """The pod's phase by upstream's rule: pending until initialised and every container has run; over when none will
-    run again."""
-    if old.get("phase") in TERMINAL:
-        return str(old["phase"])
-    phase = "Failed" if state.end is not None and not list(state.running()) else _phase_of_containers(state)
-    # A terminal phase deallocates the pod's claims, so it waits until their devices are unprepared.
-    return old.get("phase") or "Pending" if phase in TERMINAL and state.holds_claims else phase
+    mains = [_progress(state, container) for container in state.spec["containers"]]
+    is_deleted_too_early = state.is_leaving and Progress.WAITING in mains
+    is_restarting_all = state.restarting_all and not state.is_leaving
+    return next_phase(
+        old.get("phase") or "",
+        [Progress.ACTIVE] if is_restarting_all else mains,
+        is_initialized=is_restarting_all or _is_initialized(state),
+        has_failed=state.end is not None or is_deleted_too_early or (init_failed(state) and not is_restarting_all),
+        # A terminal phase deallocates the pod's claims, so it also waits until their devices are unprepared.
+        is_in_use=state.may_run_something or state.holds_claims,
+    )
 
 
-def _phase_of_containers(state: PodState) -> str:
-    spec = state.spec
-    if init_failed(state):
-        return "Failed"
-    if state.restarting_all:
-        return "Running"
-    if not _initialized(state):
-        return "Pending"
-    running = stopped = succeeded = waiting = 0
-    for container in spec["containers"]:
-        record = state.latest(container["name"])
-        if record is None or _never_ran(state, record):
-            waiting += 1
-        elif record.state in MAY_RUN or (not state.is_leaving and _runs_again(state, container, record)):
-            running += 1
-        else:
-            stopped += 1
-            succeeded += record.exit_code == 0
-    if waiting:
-        # A container that never ran because the pod is leaving keeps it pending only until the others have ended.
-        has_ended = state.is_leaving and stopped and not running and not list(state.running())
-        return "Failed" if has_ended else "Pending"
-    if running:
-        return "Running"
-    if any(True for _ in state.running()):
-        return "Running"
-    return "Succeeded" if succeeded == stopped else "Failed"
-
-
-def _runs_again(state: PodState, container: Object, record: ContainerRecord) -> bool:
-    return restarts(state.spec, container, record) or is_replaced(state, container, record)
+def _progress(state: PodState, container: Object) -> Progress:
+    record = state.latest(container["name"])
+    if record is None or _never_ran(state, record):
+        return Progress.WAITING
+    is_last_run = state.is_leaving and record.state is ContainerState.EXITED
+    if is_last_run or has_ended_for_good(state, container):
+        return Progress.SUCCEEDED if record.exit_code == 0 else Progress.FAILED
+    return Progress.ACTIVE
 
 
 def _never_ran(state: PodState, record: ContainerRecord) -> bool:
-    is_starting = record.state is ContainerState.RUNNING and not record.attempt and state.is_starting(record.name)
-    return is_starting or record.state is ContainerState.CREATED
+    """Whether this is the container's first run, and its start is not complete."""
+    is_starting = record.state is ContainerState.RUNNING and state.is_starting(record.name)
+    return record.attempt == 0 and (is_starting or record.state is ContainerState.CREATED)
 
 
-def _initialized(state: PodState) -> bool:
-    if any(state.latest(c["name"]) for c in state.spec["containers"]):
+def _is_initialized(state: PodState) -> bool:
+    """Whether the init containers are done in the newest sandbox. Their runs in earlier ones do not count."""
+    if any(state.in_sandbox(container["name"]) for container in state.spec["containers"]):
         return True
     for container in state.spec.get("initContainers") or ():
-        record = state.latest(container["name"])
+        record = state.in_sandbox(container["name"])
         if record is None:
             return False
-        if is_sidecar(container):
-            if not is_started(state, record):
-                return False
-        elif record.state is not ContainerState.EXITED or record.exit_code != 0:
+        is_done = is_started(state, record) if is_sidecar(container) else has_succeeded(record)
+        if not is_done:
             return False
     return True
 
@@ -229,8 +210,9 @@ def _conditions(
         )
     for condition in found:
         previous = condition_of({"status": {"conditions": conditions}}, condition["type"])
-        judged = previous.get("lastProbeTime") if previous else now if condition["type"] in RESIZES else None
-        known = {"lastProbeTime": judged, "observedGeneration": generation, **condition}
+        first_probed = now if condition["type"] in RESIZES else None
+        probed = previous.get("lastProbeTime") if previous else first_probed
+        known = {"lastProbeTime": probed, "observedGeneration": generation, **condition}
         if known["observedGeneration"] is None:
             del known["observedGeneration"]
         if previous is not None:
@@ -270,7 +252,7 @@ def _ready_to_start(state: PodState) -> Object:
 
 
 def _initialized_condition(state: PodState, phase: str, inits: list[Object]) -> Object:
-    if _initialized(state) or phase == "Succeeded" or _was_initialized(state):
+    if _is_initialized(state) or phase == "Succeeded" or _was_initialized(state):
         reason = {"reason": "PodCompleted"} if phase == "Succeeded" else {}
         return {"type": "Initialized", "status": "True"} | reason
     sidecars = _sidecars(state)
@@ -280,8 +262,9 @@ def _initialized_condition(state: PodState, phase: str, inits: list[Object]) -> 
 
 
 def _was_initialized(state: PodState) -> bool:
-    """A pod whose containers are all restarted in place stays initialised."""
-    return may_restart_all(state.spec) and condition_is({"status": known_status(state)}, "Initialized")
+    """Whether the pod has ever been initialised. Its condition stays true while init containers run again."""
+    has_main_run = any(state.latest(container["name"]) for container in state.spec["containers"])
+    return has_main_run or condition_is({"status": known_status(state)}, "Initialized")
 
 
 def _sidecars(state: PodState) -> set[str]:

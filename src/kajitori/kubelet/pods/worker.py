@@ -23,8 +23,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
-from kajitori.api.objects.pods import SOURCE, ContainerKind, containers_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.pods import TERMINAL, ContainerKind, containers_of, is_static
 from kajitori.api.times import parse_timestamp
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Timer, wake_later
@@ -32,10 +32,9 @@ from kajitori.kubelet.pods.action_runner import ActionFailed, PodActions
 from kajitori.kubelet.pods.actions import Action, Report
 from kajitori.kubelet.pods.container_status import container_id
 from kajitori.kubelet.pods.context import NodeContext
-from kajitori.kubelet.pods.lifecycle import decide
+from kajitori.kubelet.pods.lifecycle import decide, is_ending
 from kajitori.kubelet.pods.log_links import link_log
 from kajitori.kubelet.pods.state import (
-    KillRequest,
     PodEnd,
     PodState,
     ProbeState,
@@ -46,6 +45,7 @@ from kajitori.kubelet.pods.state import (
 )
 from kajitori.kubelet.pods.status import known_status, status_of
 from kajitori.kubelet.pods.status_writer import StatusWriter
+from kajitori.kubelet.pods.stops import StopReason
 from kajitori.kubelet.pods.termination_message import read_message, share_of
 from kajitori.kubelet.probes.prober import FIELDS, ProbeKind, Prober, Target
 from kajitori.kubelet.probes.throttle import Throttle
@@ -97,11 +97,10 @@ class PodWorker:
     # --- what happens
 
     def update(self, pod: Object) -> None:
+        """Take in a new version of the pod."""
         old = self.state.pod
         self.state.pod = pod
-        if old["metadata"].get("labels") != pod["metadata"].get("labels") or old["metadata"].get("annotations") != pod[
-            "metadata"
-        ].get("annotations"):
+        if labels_of(old) != labels_of(pod) or annotations_of(old) != annotations_of(pod):
             self._refresh = True
         if old["spec"] != pod["spec"]:
             # The cause of a failure, such as an image that does not exist, may have been corrected.
@@ -125,9 +124,7 @@ class PodWorker:
 
     def _status_target(self) -> Object | None:
         """The object that shows the pod's status; None while there is none."""
-        if annotations_of(self.state.pod).get(SOURCE, "api") == "api":
-            return self.state.pod
-        return self._mirror
+        return self._mirror if is_static(self.state.pod) else self.state.pod
 
     def remove(self, pod: Object | None = None) -> None:
         """Note that the API no longer has the pod."""
@@ -153,8 +150,8 @@ class PodWorker:
         self._wakeup.set()
 
     def stop(self, end: PodEnd) -> None:
-        """End the pod permanently, for example because it is evicted."""
-        if self.state.end is None:
+        """End the pod permanently, for example because it is evicted. One that is over keeps its own result."""
+        if self.state.end is None and known_status(self.state).get("phase") not in TERMINAL:
             self.state.end = end
             self._wakeup.set()
 
@@ -428,6 +425,7 @@ class PodWorker:
     # --- probes
 
     def _sync_probers(self) -> None:
+        """Keep one prober for each running container with probes, from the end of its postStart hook on."""
         running = {record.id: record for record in self.state.running()}
         for gone in [key for key in self._probers if key not in running]:
             self._probers.pop(gone).cancel()
@@ -440,10 +438,13 @@ class PodWorker:
             container = container_named(self.state.spec, record.name)
             if container is None or record.id in self._probers:
                 continue
-            if f"container {record.name}" not in self.state.busy and any(container.get(f) for f in FIELDS.values()):
+            has_probes = any(container.get(field) for field in FIELDS.values())
+            if has_probes and not self.state.is_starting(record.name):
                 self._probers[record.id] = self._start_prober(record, container)
 
     def _begin_probing(self, record: ContainerRecord) -> None:
+        """Set a container's first verdicts. Those that an earlier agent has reported stay, so that a restart of the
+        agent makes no pod unready."""
         container = container_named(self.state.spec, record.name) or {}
         known = next(
             (s for s in reported_containers(self.state.pod) if s.get("containerID") == container_id(record)),
@@ -459,7 +460,7 @@ class PodWorker:
             return ips[0] if ips else "127.0.0.1"
 
         def verdict(kind: ProbeKind, passed: bool) -> None:
-            self._probed(record, container, kind, passed)
+            self._probed(record, kind, passed)
 
         def failure(reason: str, message: str) -> None:
             self.record_event("Warning", reason, message, record.name)
@@ -479,7 +480,7 @@ class PodWorker:
             record.started_s,
             verdict,
             failure,
-            lambda: self.state.is_leaving,
+            lambda: record.id in self.state.stops or is_ending(self.state),
             record_probe,
             adopted=known.adopted,
         )
@@ -487,7 +488,8 @@ class PodWorker:
             prober.run(started=known.started, ready=known.ready), name=f"probes of {record.name}"
         )
 
-    def _probed(self, record: ContainerRecord, container: Object, kind: ProbeKind, passed: bool) -> None:
+    def _probed(self, record: ContainerRecord, kind: ProbeKind, passed: bool) -> None:
+        """Take in a probe's new verdict."""
         probes = self.state.probes.get(record.id)
         if probes is None:
             return
@@ -495,11 +497,6 @@ class PodWorker:
             probes.ready = passed
         elif kind is ProbeKind.STARTUP and passed:
             probes.started = True
-        elif not passed and not self.state.is_leaving:
-            probe = container[FIELDS[kind]]
-            message = f"Container {record.name} failed {kind.lower()} probe, will be restarted"
-            grace = probe.get("terminationGracePeriodSeconds")
-            self.state.kill_requests[record.id] = KillRequest(
-                "Killing", message, None if grace is None else float(grace)
-            )
+        elif not passed:
+            self.state.request_stop(record, StopReason.STARTUP if kind is ProbeKind.STARTUP else StopReason.LIVENESS)
         self._wakeup.set()

@@ -182,8 +182,8 @@ class Prober:
         *,
         adopted: bool = False,
     ) -> None:
-        """`leaving` returns whether the pod is ending, so that only its readiness matters. `adopted` says that an
-        earlier agent has probed the container."""
+        """`leaving` returns whether the container is being stopped, so that only its readiness matters. `adopted` says
+        that an earlier agent has probed the container."""
         self._target = target
         self._runtime = runtime
         self._clock = clock

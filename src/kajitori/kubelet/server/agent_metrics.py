@@ -6,8 +6,8 @@ from pathlib import Path
 
 from cryptography import x509
 
-from kajitori.api.meta import Object, annotations_of
-from kajitori.api.objects.pods import SOURCE
+from kajitori.api.meta import Object
+from kajitori.api.objects.pods import is_static
 from kajitori.client.events import DROPPED
 from kajitori.kit import process_metrics
 from kajitori.kit.exposition import Family, Labels, Sample
@@ -46,7 +46,7 @@ def agent_families(
         *(({"container_state": state}, number) for state, number in sorted(states.items())),
     )
     bound = "Pods that are bound to this node and not finished"
-    static = sum(annotations_of(pod.pod).get(SOURCE, "api") != "api" for pod in pods)
+    static = sum(is_static(pod.pod) for pod in pods)
     origins: tuple[Sample, ...] = ({"static": "false"}, len(pods) - static), ({"static": "true"}, static)
     yield gauge("kubelet_active_pods", bound, *origins)
     yield gauge("kubelet_desired_pods", "Pods assigned to this node", *origins)

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from kajitori.api.errors import BadRequest, StatusError
 from kajitori.api.kinds.networking import NETWORK_POLICY
-from kajitori.api.meta import Object, annotations_of, key_of, labels_of, name_of, namespace_of
-from kajitori.api.objects.pods import SOURCE
+from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
+from kajitori.api.objects.pods import is_static
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer
@@ -104,7 +104,7 @@ class PolicyController:
         the container must not start, or ""."""
         if pod["spec"].get("hostNetwork"):
             return ""
-        if not self._policies.has_synced and annotations_of(pod).get(SOURCE, "api") != "api":
+        if not self._policies.has_synced and is_static(pod):
             return ""  # the API server itself may depend on a static pod
         try:
             await within(self._clock, START_TIMEOUT_S, self._up_to_date(namespace_of(pod)))
