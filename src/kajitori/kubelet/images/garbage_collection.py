@@ -31,6 +31,7 @@ class ImageLimits:
 class _Age:
     seen_s: float
     used_s: float
+    is_in_use: bool = False
 
 
 class ImageCollector:
@@ -59,9 +60,9 @@ class ImageCollector:
             gone |= await self._remove(unused, needed, "disk usage is above the threshold")
         return [image.id for image in images if image.id not in gone]
 
-    async def remove_unused(self) -> None:
-        """Remove every unused image, because the disk is full. Raises RuntimeFailure."""
-        await self._remove(self._unused(await self._noted()), None, "the disk is full and the image is unused")
+    async def remove_unused(self) -> set[str]:
+        """Remove every unused image, because the disk is full. Returns their ids. Raises RuntimeFailure."""
+        return await self._remove(self._unused(await self._noted()), None, "the disk is full and the image is unused")
 
     async def _noted(self) -> Sequence[ImageRecord]:
         images, used, now_s = await self._runtime.images(), self._in_use(), self._clock.monotonic()
@@ -70,8 +71,10 @@ class ImageCollector:
         self._began_s = now_s if self._began_s is None else self._began_s
         self._ages = {image.id: self._ages.get(image.id) or _Age(seen_s, NEVER) for image in images}
         for image in images:
-            if not {image.id, *image.digests, *image.tags}.isdisjoint(used):
-                self._ages[image.id].used_s = now_s
+            age = self._ages[image.id]
+            age.is_in_use = not {image.id, *image.digests, *image.tags}.isdisjoint(used)
+            if age.is_in_use:
+                age.used_s = now_s
         return images
 
     def _idle_since_s(self, image: ImageRecord) -> float:
@@ -85,7 +88,7 @@ class ImageCollector:
         def may_go(image: ImageRecord) -> bool:
             age = self._ages[image.id]
             is_young = now_s - age.seen_s < self._limits.min_age_s
-            return bool(image.digests) and age.used_s < now_s and not is_young and sandbox_image() not in image.digests
+            return bool(image.digests) and not age.is_in_use and not is_young and sandbox_image() not in image.digests
 
         found = [image for image in images if may_go(image)]
         return sorted(found, key=lambda image: (self._ages[image.id].used_s, self._ages[image.id].seen_s))
