@@ -86,6 +86,11 @@ class SandboxLayout:
         """The sandbox's /etc/cni and /opt/cni, with `net.d` and `bin`."""
         return self.root / "cni"
 
+    @property
+    def logs(self) -> Path:
+        """The `pods` and `containers` of the sandbox's /var/log."""
+        return self.root / "log"
+
     def forwards(self) -> list[Forward]:
         """Those of the last run if the sandbox was killed."""
         try:

@@ -15,10 +15,11 @@ _DRAFT = Path("/dev/shm")  # noqa: S108
 MS_SLAVE = 1 << 19
 _SHARED_IN_RUN = ("user", "media", "buildkit", "docker.sock")
 """Everything else stays hidden, above all systemd and D-Bus: the cluster must not manage the host's units."""
+_POD_LOGS = ("pods", "containers")
 _SHOWN: Mapping[str, Callable[[str], bool]] = {
     "/etc": lambda name: name not in ("resolv.conf", "cni"),
     "/var/lib": lambda name: name not in ("kubelet", "cni", "containerd", "kajitori"),
-    "/var/log": lambda name: name not in ("pods", "containers"),
+    "/var/log": lambda name: name not in _POD_LOGS,
     "/run": lambda name: name in _SHARED_IN_RUN,
 }
 """For each private directory, which of the host's entries appear in it."""
@@ -31,6 +32,9 @@ def isolate(layout: Layout, cgroups: Mapping[Path, Path], *, is_root: bool) -> N
     _keep_originals()
     for directory in PRIVATE_DIRECTORIES:
         _replace(Path(directory), _SHOWN[directory], layout.root)
+    for name in _POD_LOGS:  # in the tmpfs, they would take memory, and be lost with `down`
+        (layout.sandbox.logs / name).mkdir(parents=True, exist_ok=True)
+        _bind(layout.sandbox.logs / name, Path("/var/log", name))
     for name in ("net.d", "bin"):
         (layout.sandbox.cni / name).mkdir(parents=True, exist_ok=True)
     _link(Path("/etc/cni"), layout.sandbox.cni)
