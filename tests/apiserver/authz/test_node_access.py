@@ -142,3 +142,12 @@ def test_rejections_have_the_recorded_reasons(authorizer):
                 requests[verdict.name, reason].append(f"{verb}/{part}".rstrip("/") + f"({name})")
         lines += [f"{resource}: {' '.join(key)}\n    {' '.join(each)}" for key, each in requests.items()]
     check_transcript(Path(__file__).with_name("node_rejections.txt"), lines)
+
+
+def test_a_node_loses_its_access_when_a_pods_name_moves_to_another_node_in_one_event():
+    objects = FakeObjects()
+    graph = node_graph.NodeGraph(objects)
+    for name in ("old", "new"):
+        spec = {"nodeName": name, "containers": [], "volumes": [{"name": "v", "secret": {"secretName": "login"}}]}
+        objects.put(core.POD, {"metadata": {"name": "db-0", "namespace": "team"}, "spec": spec})
+    assert [name for name in ("old", "new") if graph.reaches(name, ("secrets", "team", "login"))] == ["new"]

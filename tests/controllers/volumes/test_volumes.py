@@ -1,6 +1,7 @@
 import asyncio
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -569,3 +570,12 @@ def test_reserved_volume_keeps_its_data_when_the_claim_binds_another(loops: Any)
 
 def test_rejected_field_of_a_claim_is_named_by_its_path() -> None:
     assert unsupported({"spec": {"selector": {"matchLabels": {"a": "b"}}}}).lower().startswith("claim.spec.selector")
+
+
+@pytest.mark.anyio
+async def test_a_hand_made_csi_volume_stays_released_for_its_driver_to_delete() -> None:
+    volume = make_volume("v", phase="Released", csi={"driver": "disk.example.com", "volumeHandle": "one"})
+    volume["spec"]["persistentVolumeReclaimPolicy"] = "Delete"
+    controller = AsyncMock()
+    assert await VolumeController._release(controller, volume) is None
+    assert controller.mock_calls == []

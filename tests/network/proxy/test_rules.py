@@ -276,6 +276,14 @@ def test_an_invalid_source_range_allows_nobody_and_leaves_the_valid_ones() -> No
     assert guard[0] == "ip saddr != { 198.51.100.0/24 } drop"
 
 
+def test_a_load_balancer_whose_source_ranges_are_all_invalid_is_closed() -> None:
+    document = service(type="LoadBalancer") | {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}}
+    document["metadata"]["annotations"] = {"service.beta.kubernetes.io/load-balancer-source-ranges": "nonsense"}
+    rules = compile_service(document, [BOTH], CONFIG)
+    assert rules.maps[SERVICE_IPS]["192.0.2.9 . tcp . 80"] == f"goto lb-{WEB}"
+    assert rules.chains[f"lb-{WEB}"][0] == "drop"
+
+
 def test_a_udp_port_after_a_tcp_port_has_its_flows_checked() -> None:
     both = service(ports=[{"name": "tcp", "port": 53, "protocol": "TCP"}, {"port": 53, "protocol": "UDP"}])
     assert udp_endpoints(both, [slice_of(("10.244.0.2", "one"), protocol="UDP")], CONFIG) == {
