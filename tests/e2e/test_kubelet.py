@@ -3,17 +3,13 @@
 import asyncio
 import json
 import os
-import shutil
 import signal
-import subprocess
-from pathlib import Path
 
 import pytest
 
 from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.api.meta import condition_is
 from kajitori.kubelet.images.loaded import ctr
-from kajitori.kubelet.node.purge import halt_node, unmount_below
 from kajitori.kubelet.runtime import containerd_config
 from kajitori.kubelet.runtime.containerd_config import sandbox_setting
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, sandbox_image
@@ -215,12 +211,7 @@ def test_pods_come_back_after_the_machine_was_switched_off():
             volumes = [{"name": "all", "projected": {"sources": [{"configMap": {"name": "c"}}]}}]
             await node.client.create(POD, pod_object("web", container, volumes=volumes))
             await node.phase("web", "Running")
-            await node.stop()
-            await halt_node(node.containerd, node.config.cgroup, node.clock)
-            for directory in (node.config.root_dir, node.containerd.state, Path("/run/netns")):
-                await unmount_below(directory, node.clock)
-            shutil.rmtree(node.containerd.state)
-            subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run/netns"], check=True)
+            await node.reboot()
             await node.start()
             await node.ready()
 

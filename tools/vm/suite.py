@@ -64,6 +64,8 @@ class Suite:
             "Ingress": self._ingress,
             "NetworkPolicy": self._network_policy,
             "CPU and memory limits, AppArmor": self._limits,
+            "a finished pod's cgroup is removed": self._finished_cgroup,
+            "memory pressure evicts only the culprit, and ends": self._memory_pressure,
             "open-file limits": self._open_files,
             "a volume with an enforced size expands while its pod runs": self._expansion,
             "a second node pulls through systemd-resolved and from the host's loopback": self._pulls,
@@ -96,10 +98,13 @@ class Suite:
         settings = {
             "apiVersion": "kubelet.config.k8s.io/v1beta1",
             "kind": "KubeletConfiguration",
-            "cgroupDriver": self._cgroup_driver,
+            # The pods' cgroup then runs out of memory long before the guest does.
+            "systemReserved": {"memory": "3Gi"},
+            "evictionPressureTransitionPeriod": "10s",
+            **({"cgroupDriver": self._cgroup_driver} if self._cgroup_driver else {}),
         }
         self._run(f"echo {shlex.quote(json.dumps(settings))} > /root/kubelet.yaml")
-        self._start("kajitori", "--kubelet-config /root/kubelet.yaml" if self._cgroup_driver else "")
+        self._start("kajitori", "--kubelet-config /root/kubelet.yaml")
         self._run("grep -q 'snapshotter = \"overlayfs\"' /var/lib/kajitori/nodes/node-1/containerd/config.toml")
 
     def _start(self, kajitori: str, options: str = "") -> None:
@@ -138,6 +143,30 @@ class Suite:
         found = self._run(f"kubectl exec deployment/web -- /busybox cat {files}")
         _expect(found, f"50000 100000\n{64 << 20}\ncri-containerd.apparmor.d (enforce)")
         self._until("kubectl get pod hog --no-headers | grep OOMKilled")
+
+    def _finished_cgroup(self) -> None:
+        container = {"name": "main", "image": IMAGE, "command": ["/busybox", "true"]}
+        self._run(_apply("Pod", "finished", {"restartPolicy": "Never", "containers": [container]}))
+        self._run("kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/finished --timeout=300s")
+        # systemd's names have underscores where the uid has hyphens.
+        name = self._run("kubectl get pod finished -o jsonpath={.metadata.uid}").replace("-", "?")
+        self._until(f"test -z \"$(find /sys/fs/cgroup -name '*pod{name}*' 2>/dev/null)\"")
+        self._run("kubectl delete pod finished")
+
+    def _memory_pressure(self) -> None:
+        self._run("kubectl wait --for=condition=Ready pod/saver --timeout=400s")
+        innocent = self._run(_CONTAINERS)
+        pods = self._run("find /sys/fs/cgroup -type d '(' -name kubepods -o -name '*-kubepods.slice' ')' -print -quit")
+        limit, used = map(int, self._run(f"cat {pods}/memory.max {pods}/memory.current").split())
+        reclaimable = int(self._run(f"awk '$1 == \"inactive_file\" {{print $2}}' {pods}/memory.stat"))
+        # It leaves half of the eviction threshold, and holds the memory while it waits for a reader.
+        script = f"/busybox dd if=/dev/zero bs={limit - used + reclaimable - (50 << 20)} count=1 | /busybox sleep 1000"
+        container = {"name": "main", "image": IMAGE, "command": ["/busybox", "sh", "-c", script]}
+        self._run(_apply("Pod", "greedy", {"containers": [container]}))
+        self._run("kubectl wait --for=jsonpath={.status.reason}=Evicted pod/greedy --timeout=300s")
+        self._run("kubectl wait --for=condition=MemoryPressure=False nodes --all --timeout=300s")
+        _expect(self._run(_CONTAINERS), innocent)
+        self._run("kubectl delete pod greedy")
 
     def _open_files(self) -> None:
         own = "pgrep -f '^[^ ]+ (-P -m |--config /var/lib/)kajitori'"

@@ -5,14 +5,14 @@ It waits for the API server's watches and containerd's events; the lease is its 
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE, POD, SERVICE
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.objects.pods import as_from_api, is_terminal
+from kajitori.api.objects.pods import SOURCE, as_from_api, is_terminal
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
@@ -54,7 +54,7 @@ from kajitori.kubelet.pods.status import NodeAddress
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.containerd import Containerd
 from kajitori.kubelet.runtime.containerd_config import read_host_traits
-from kajitori.kubelet.runtime.interface import AroundPull, ContainerRecord, Runtime
+from kajitori.kubelet.runtime.interface import AroundPull, ContainerRecord, Runtime, SandboxRecord
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import CtrImageMounter
 from kajitori.kubelet.volumes.pod_certificates import PodCertificates
@@ -64,6 +64,8 @@ logger = logging.getLogger(__name__)
 
 CAPACITY_POLL_S = 0.5
 WORKER_RETRY_S = 30.0
+ORPHANS_MAX_S = 30.0
+"""How long new pods wait at the agent's start for an orphan that does not end."""
 
 
 class Kubelet:
@@ -109,8 +111,10 @@ class Kubelet:
         self.workers: dict[str, PodWorker] = {}
         """Workers by the uid of their pod."""
         self.pods_known = asyncio.Event()
+        self._held: dict[str, Object] | None = {}
+        """The pods that wait for their admission while the agent starts, by uid; None afterwards."""
         self._tasks: dict[str, asyncio.Task[None]] = {}
-        self._orphans = Orphans(self._runtime, clock, self.workers, self._start_worker)
+        self._orphans = Orphans(self._runtime, clock, self.workers, self._adopt, self._is_awaited)
         self._changes = RuntimeChanges(
             self._runtime,
             clock,
@@ -252,10 +256,8 @@ class Kubelet:
         await self._pods.synced()
         await self._services.synced()
         subscribed = (self._pods.subscribe(self._pod_changed), self._nodes.subscribe(self._node_changed))
-        self.pods_known.set()
-        self._resizes.retry()
         try:
-            await self._orphans.end_when_possible()
+            await self._take_over()
             self._csi.release_orphans(self.workers)
             settle_logs(self.config, self.workers.keys())
             await self.devices.release_unknown(self.workers)
@@ -263,6 +265,34 @@ class Kubelet:
         finally:
             for unsubscribe in subscribed:
                 unsubscribe()
+
+    async def _take_over(self) -> None:
+        """Count the pods that run, end the orphans, and then admit the others, the oldest first. In another order, a
+        new pod could get the port or the memory that a running one still has."""
+        if self._static is not None:
+            await self._static.files_read.wait()  # or their pods would look like orphans
+        sandboxes = await self._orphans.sandboxes_when_possible()
+        held = self._held
+        assert held is not None
+        # An earlier agent has started these, although their status does not say so yet.
+        for uid in held.keys() & {sandbox.uid for sandbox in sandboxes}:
+            self._adopt(held.pop(uid))
+        self._orphans.end_among(sandboxes)
+        self._resizes.retry()
+        self.pods_known.set()
+        until_s = self._clock.monotonic() + ORPHANS_MAX_S
+        while held and self._has_orphans() and self._clock.monotonic() < until_s:
+            await self._clock.sleep(CAPACITY_POLL_S)
+        self._held = None
+        for pod in sorted(held.values(), key=lambda pod: pod["metadata"].get("creationTimestamp") or ""):
+            self._start_worker(pod)
+
+    def _has_orphans(self) -> bool:
+        """Whether a pod that no source describes any more may still use the node."""
+        return any(worker.state.removed and not worker.state.torn_down for worker in self.workers.values())
+
+    def _is_awaited(self, sandbox: SandboxRecord) -> bool:
+        return self._static is not None and self._static.is_awaited(sandbox.annotations.get(SOURCE, "api"))
 
     def _check_node(self) -> None:
         if self._registration is not None:
@@ -281,6 +311,8 @@ class Kubelet:
             return
         pod = as_from_api(pod)
         worker = self.workers.get(uid_of(pod))
+        if worker is None and self._held is not None:
+            self._held.pop(uid_of(pod), None)
         if kind is WatchEventType.DELETED:
             if worker is not None:
                 worker.remove(pod)
@@ -290,30 +322,48 @@ class Kubelet:
             worker.update(self._resizes.judge(worker, pod))
             if frees:
                 self._resizes.retry()
+        elif self._held is not None and self._is_new(pod):
+            self._held[uid_of(pod)] = pod
         else:
             self._start_worker(pod)
 
+    def _adopt(self, pod: Object) -> PodWorker:
+        """Give a worker to a pod that an earlier agent has admitted."""
+        worker = self._new_worker(pod)
+        worker.state.admitted = True
+        self._run_worker(worker, worker.run())
+        return worker
+
     def _start_worker(self, pod: Object) -> PodWorker:
-        assert self._context is not None
-        uid = uid_of(pod)
-        worker = self.workers[uid] = PodWorker(self._context, pod, self._changes.know)
-        self._resizes.recall(worker)
+        """Give a worker to a pod, and admit or reject the pod if it is new."""
+        if not self._is_new(pod):
+            return self._adopt(pod)
+        worker = self._new_worker(pod)
         try:
-            rejected = self._rejection(pod, self._node_as_seen()) if self._is_new(pod) else None
+            rejected = self._rejection(pod, self._node_as_seen())
         except Exception as error:
             logger.exception("cannot check whether pod %s/%s fits on this node", namespace_of(pod), name_of(pod))
             rejected = ("UnexpectedAdmissionError", f"{type(error).__name__}: {error}")
-        self._share_again()
-        is_certain = rejected is None or rejected[0] != AFFINITY
-        if is_certain and (leaving := self._to_push_out(pod, rejected)):
-            work = self._make_room(worker, pod, leaving)
+        if rejected is not None and rejected[0] == AFFINITY:
+            self._run_worker(worker, self._readmit(worker, pod))
+        elif leaving := self._to_push_out(pod, rejected):
+            self._run_worker(worker, self._make_room(worker, pod, leaving))
         else:
-            if is_certain:
-                self._admit(worker, rejected)
-            work = worker.run() if is_certain else self._readmit(worker, pod)
+            self._admit(worker, rejected)
+            self._run_worker(worker, worker.run())
+        return worker
+
+    def _new_worker(self, pod: Object) -> PodWorker:
+        assert self._context is not None
+        worker = self.workers[uid_of(pod)] = PodWorker(self._context, pod, self._changes.know)
+        self._resizes.recall(worker)
+        self._share_again()
+        return worker
+
+    def _run_worker(self, worker: PodWorker, work: Coroutine[object, object, None]) -> None:
+        uid = worker.state.uid
         task = self._tasks[uid] = asyncio.get_running_loop().create_task(work, name=f"pod {uid}")
         task.add_done_callback(lambda done: self._worker_ended(uid, done))
-        return worker
 
     def _admit(self, worker: PodWorker, rejected: tuple[str, str] | None) -> None:
         if rejected is None:
@@ -352,6 +402,7 @@ class Kubelet:
             self.workers,
             self._start_worker,
             self._node_as_seen,
+            self._orphans.end_earlier_versions,
         )
 
     def _new_shutdown(self) -> Shutdown:

@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -27,6 +28,12 @@ from kajitori.kubelet.runtime.interface import (
     SandboxConfig,
     SandboxRecord,
 )
+
+
+def _create_log(path: Path) -> None:
+    """Without the file, the kubelet would ask the runtime again and again to reopen it."""
+    with suppress(OSError):
+        path.touch()
 
 
 class FakeRuntime:
@@ -104,6 +111,7 @@ class FakeRuntime:
         number = next(self._ids)
         key = f"container-{number}"
         self.configs[key] = config
+        _create_log(Path(sandbox.log_directory, config.log_path))
         self.found[key] = ContainerRecord(
             id=key,
             sandbox_id=sandbox_id,

@@ -429,3 +429,19 @@ async def test_a_mount_without_a_checkpoint_keeps_its_pod_and_its_data(s):
     assert await s.node.exists() and (unknown / DATA).read_text() == "kept"
     with pytest.raises(problems.VolumeProblem, match=f"unmount and remove {unknown}"):
         await s.node.kubelet._csi.tear_down((await s.node.pod())["metadata"]["uid"])
+
+
+@pytest.mark.parametrize("method", ["Stage", "Publish"])
+@scenario
+async def test_a_volume_is_still_released_after_a_final_error_in_its_second_set_up(s, method):
+    await s.install()
+    await bound_claim(s.client, "data")
+    assert await s.run() == "Running"
+    s.fail(method, Fault("InvalidArgument"))
+    await s.node.stop()
+    await s.node.start()
+    await s.driver.register()
+    await s.node.advance(3)
+    assert s.driver.methods()[-1] == method
+    await s.delete()
+    assert (s.driver.published, s.driver.staged, await s.node.exists()) == ({}, {}, False)

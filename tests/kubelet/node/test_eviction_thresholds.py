@@ -38,13 +38,9 @@ def test_eviction_goes_on_until_the_minimum_is_reclaimed():
     watch = PressureWatch(
         marks_of({"nodefs.available": "10%", "pid.available": "5"}, {}, {}, {"nodefs.available": "50"}), 0
     )
-    for free, evicts, relieved in [(100, False, False), (99, True, False), (149, True, False), (150, False, True)]:
+    for free, evicts in [(100, False), (99, True), (149, True), (150, False)]:
         headroom = {Signal.DISK: Availability(free, 1000)}
-        assert (bool(watch.observe(headroom, 0)), watch.pressure.disk, watch.is_relieved(headroom)) == (
-            evicts,
-            evicts,
-            relieved,
-        )
+        assert (bool(watch.observe(headroom, 0)), watch.pressure.disk) == (evicts, evicts)
 
 
 @pytest.mark.parametrize(

@@ -209,6 +209,7 @@ async def test_images_go_first_only_for_disk_space_and_only_a_soft_threshold_has
     keeper = Housekeeping(config, FakeRuntime(clock), clock, lambda: [worker])
     assert keeper._images_in_use() == {"docker.io/library/data:1"}
     keeper._images, keeper.headroom = AsyncMock(), lambda: {Signal(signal): Availability(MIB, 8 * GIB)}
+    keeper._images.remove_unused.return_value = set()
     await keeper._relieve()
     assert (keeper._images.remove_unused.called, worker.stop.call_args.args[0].grace_s) == (removes_images, grace_s)
     assert read_samples([keeper._metrics.evictions.family]) == {f"kubelet_evictions{{eviction_signal={signal}}}": 1}

@@ -16,10 +16,11 @@ async def test_an_orphan_is_ended_even_without_its_manifest_once_the_runtime_res
     def sandbox(uid, label="io.kubernetes.pod.uid"):
         return SimpleNamespace(uid=uid, name="web", namespace="shop", labels={label: uid}, annotations={})
 
-    found, start = [sandbox("known"), sandbox("foreign", "other"), sandbox("orphan")], Mock()
+    found, start = [sandbox("known"), sandbox("foreign", "other"), sandbox("awaited"), sandbox("orphan")], Mock()
     runtime = Mock(sandboxes=AsyncMock(side_effect=[RuntimeFailure("down"), found]))
-    await Orphans(runtime, SkippingClock(), {"known"}, start).end_when_possible()
-    metadata = {"name": "web", "namespace": "shop", "uid": "orphan"}
+    orphans = Orphans(runtime, SkippingClock(), {"known"}, start, lambda sandbox: sandbox.uid == "awaited")
+    orphans.end_among(await orphans.sandboxes_when_possible())
+    metadata = {"name": "web", "namespace": "shop", "uid": "orphan", "deletionGracePeriodSeconds": 1}
     assert (
         start.mock_calls
         == call({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": []}})

@@ -175,7 +175,7 @@ async def test_a_deletion_is_retried_after_a_failure_of_the_disk_or_the_api(node
 
 async def test_a_pod_does_not_run_with_the_default_handler_while_its_runtime_class_cannot_be_read():
     runner = Mock(
-        _state=SimpleNamespace(spec={"runtimeClassName": "safe"}),
+        _state=SimpleNamespace(spec={"runtimeClassName": "safe"}, sandboxes=()),
         _context=Mock(client=AsyncMock(get=AsyncMock(side_effect=Disconnected("down")))),
     )
     with pytest.raises(ActionFailed):

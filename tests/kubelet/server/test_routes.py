@@ -100,6 +100,7 @@ def test_logs_are_those_of_the_current_or_the_previous_run():
     async def steps(node):
         await node.create(pod_object())
         path = "/containerLogs/default/web/main"
+        next(node.config.pod_logs_dir.glob("*/main/0.log")).unlink()
         assert (await get(node, path))[0] == 500, "the file is missing"
         assert await get(node, f"{path}?previous=true") == (
             400,

@@ -60,7 +60,7 @@ async def set_up(root, change, create=None):
     source = Mock(get=AsyncMock(side_effect=lambda uid, kind, *key: objects.get(keys[uid, kind.plural, *key])))
     node = VolumesNode(own=lambda: {"metadata": {"name": "n1"}}, create=create)
     volumes = PodVolumes(root / "pod", source, Mock(), VirtualClock(), Mock(), node)
-    await volumes.set_up(objects["pod"], None)
+    await volumes.set_up(objects["pod"], objects["pod"]["spec"]["volumes"][0]["name"], None)
     return volumes
 
 

@@ -94,7 +94,7 @@ def list_files():
 
 async def live(node, pod):
     volumes, before = node.volumes, list_files()
-    await volumes.set_up(pod, DOWNWARD)
+    await volumes.set_up(pod, "v", DOWNWARD)
     files = {name: text for name, text in sorted(list_files().items()) if before.get(name) != text}
     result = {"set up": node.take_calls(), "files": files, "owners": node.owners, "groups": volumes.groups}
     result |= {
@@ -102,12 +102,15 @@ async def live(node, pod):
         "devices": volumes.devices,
         "read only": volumes.read_only,
     }
-    result |= {"ready": volumes.is_ready("v"), "rotation": (node.contents.next_rotation_s("u") or 0) % 100_000}
+    result |= {
+        "ready": volumes.is_ready("v"),
+        "rotation": (node.contents.next_rotation_s("u", pod["spec"]["volumes"][0]) or 0) % 100_000,
+    }
     for each in volumes.mounted.values():
         result["placement"] = show(each.placement)
         await each.plugin.expand(each.use, each.path, 5)
-    await volumes.set_up(pod, DOWNWARD)
-    await volumes.refresh(pod, DOWNWARD)
+    await volumes.set_up(pod, "v", DOWNWARD)
+    await volumes.refresh(pod, "v", DOWNWARD)
     result["again"] = node.take_calls()
     await volumes.tear_down(pod)
     return result | {"removal": node.take_calls(), "left": sorted(list_files()), "mounted": volumes.mounted}

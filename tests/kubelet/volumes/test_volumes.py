@@ -314,13 +314,13 @@ def test_a_token_is_replaced_at_four_fifths_of_its_life():
     contents = Contents(Objects(), clock)
     volume = {"projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}}
     assert payload(contents, volume)["token"].content == b"token-1"
-    assert contents.next_rotation_s("u-1") == NOW_S + 800
+    assert contents.next_rotation_s("u-1", volume) == NOW_S + 800
     asyncio.run(clock.advance(799))
     assert payload(contents, volume)["token"].content == b"token-1"
     asyncio.run(clock.advance(1))
     assert payload(contents, volume)["token"].content == b"token-2"
     contents.forget("u-1")
-    assert contents.next_rotation_s("u-1") is None
+    assert contents.next_rotation_s("u-1", volume) is None
 
 
 def test_a_long_token_is_replaced_after_a_day():
@@ -344,7 +344,7 @@ def set_up(directory, volume, pod=None, use="volumeMounts", **objects):
     pod = pod or POD
     containers = [{"name": "main", use: [{"name": "v", "mountPath": "/v"}]}]
     spec = {**pod["spec"], "containers": containers, "volumes": [{"name": "v", **volume}]}
-    asyncio.run(volumes.set_up({**pod, "spec": spec}, DOWNWARD))
+    asyncio.run(volumes.set_up({**pod, "spec": spec}, "v", DOWNWARD))
     return volumes
 
 
@@ -399,10 +399,6 @@ def test_mount_options_and_node_affinity_are_honored(tmp_path):
     check_affinity(elsewhere, None)
     with pytest.raises(MissingPart, match="no matching NodeSelectorTerms"):
         check_affinity(elsewhere, {"metadata": {"name": "n"}})
-
-
-def test_unused_volume_is_not_set_up(tmp_path):
-    assert set_up(tmp_path, {"secret": {"secretName": "none"}}, use="other").paths == {}
 
 
 def test_claim_with_another_owner_is_rejected_as_an_ephemeral_volume(tmp_path):

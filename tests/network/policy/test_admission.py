@@ -1,7 +1,7 @@
 """No container starts before its policies are known, except those that policies cannot concern."""
 
 import asyncio
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -25,4 +25,18 @@ async def test_without_an_api_server_only_static_and_host_network_pods_start(sou
     await clock.advance(9)
     assert task.done() is not waits
     await clock.advance(1)
+    assert bool(task.result()) is waits
+
+
+@pytest.mark.parametrize(("containers", "waits"), [([], True), ([{"containerID": "containerd://1"}], False)])
+async def test_only_a_new_pod_waits_for_an_api_server_that_hangs(containers, waits):
+    async def hang(*_):
+        await clock.sleep(1e6)
+
+    clock = VirtualClock()
+    controller = PolicyController("n", Mock(list=hang), clock)
+    controller._policies = Mock(synced=AsyncMock(), list=Mock(return_value=[]))
+    pod = {"metadata": {"namespace": "shop"}, "spec": {}, "status": {"containerStatuses": containers}}
+    task = asyncio.create_task(controller.admit(pod, ["10.0.0.1"]))
+    await clock.advance(10)
     assert bool(task.result()) is waits

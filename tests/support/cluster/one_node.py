@@ -14,6 +14,7 @@ import threading
 import traceback
 import warnings
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -34,7 +35,7 @@ from kajitori.kit import log
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.kubelet import Kubelet
-from kajitori.kubelet.node.purge import purge_node
+from kajitori.kubelet.node.purge import halt_node, purge_node, unmount_below
 from kajitori.kubelet.runtime.containerd import import_archive
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.podnet.cni import PodNetwork, PodNetworkConfig
@@ -187,6 +188,15 @@ class Node:
         await asyncio.gather(*self._tasks, return_exceptions=True)
         self._tasks.clear()
 
+    async def reboot(self) -> None:
+        """Lose every process and mount, and everything below /run. The agent is left stopped."""
+        await self.stop()
+        await halt_node(self.containerd, self.config.cgroup, self.clock)
+        for directory in (self.config.root_dir, self.containerd.state, Path("/run/netns")):
+            await unmount_below(directory, self.clock)
+        shutil.rmtree(self.containerd.state)
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run/netns"], check=True)
+
     async def connect(self, identity: str = "asking") -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Open a TLS connection to the node's own API."""
         context = ssl.create_default_context(cafile=str(self.pki / "ca.crt"))
@@ -289,20 +299,26 @@ def pod_object(name: str, *containers: Object, **spec: object) -> Object:
 
 
 @contextlib.contextmanager
-def _directory() -> Iterator[Path]:
+def _directory(tmpfs_options: str) -> Iterator[Path]:
     directory = Path(tempfile.mkdtemp(prefix="kubelet-e2e-", dir="/tmp"))
+    if tmpfs_options:
+        subprocess.run(("mount", "-t", "tmpfs", "-o", tmpfs_options, "tmpfs", directory), check=True)
     try:
         yield directory
     finally:
+        if tmpfs_options:
+            subprocess.run(("umount", "--lazy", directory), check=False)
         shutil.rmtree(directory, ignore_errors=True)
 
 
 @contextlib.asynccontextmanager
-async def one_node() -> AsyncIterator[Node]:
-    with _directory() as directory:
+async def one_node(tmpfs_options: str = "", **settings: Any) -> AsyncIterator[Node]:
+    """With `tmpfs_options`, the node has a small file system of its own. `settings` are fields of KubeletConfig."""
+    with _directory(tmpfs_options) as directory:
         archive = busybox_archive()
         async with ControlPlane(SystemClock()) as plane:
             node = Node(plane, directory)
+            node.config = replace(node.config, **settings)
             await node.start()
             try:
                 await node.ready()

@@ -68,6 +68,13 @@ def _share(word: str) -> tuple[str, float]:
     return name, int(text) if name == "total" else float(text)
 
 
+@dataclass(frozen=True, slots=True)
+class Memory:
+    working_set_bytes: int
+    limit_bytes: int
+    """0 without a limit."""
+
+
 class CgroupFiles:
     def __init__(self, root: Path) -> None:
         self._root = root
@@ -84,6 +91,16 @@ class CgroupFiles:
         else:
             yield from self._first(name)
         yield from self._processes(self.processes(cgroup))
+
+    def memory(self, cgroup: str) -> Memory:
+        """The cgroup's working set and limit; zeros if it does not exist."""
+        name = cgroup.strip("/")
+        if self._unified:
+            metrics = self._second_memory(self._root / name)
+        else:
+            metrics = self._first_memory(self._root / "memory" / name)
+        values = {metric: int(value) for metric, _, value in metrics}
+        return Memory(values.get("memory_working_set_bytes", 0), values.get("spec_memory_limit_bytes", 0))
 
     def processes(self, cgroup: str) -> list[int]:
         """The processes directly in this cgroup."""

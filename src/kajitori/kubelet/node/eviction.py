@@ -143,11 +143,6 @@ class PressureWatch:
         self._acting = set(acting)
         return sorted(acting, key=lambda mark: mark.signal is not Signal.MEMORY)
 
-    def is_relieved(self, headroom: Headroom) -> bool:
-        """Whether no threshold is crossed, including the amount to be reclaimed beyond each of them."""
-        rooms = ((mark, headroom[mark.signal]) for mark in self._marks if mark.signal in headroom)
-        return not any(mark.is_crossed(room, with_reclaim=True) for mark, room in rooms)
-
 
 def rejection_under(pressure: Pressure, pod: Object) -> tuple[str, str] | None:
     """The reason why a node under pressure rejects this pod; None when it takes the pod."""

@@ -6,17 +6,20 @@ The duties are independent: one that fails is tried again at the next beat, and 
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from kajitori.api.meta import name_of, namespace_of
-from kajitori.api.objects.pods import is_critical
+from kajitori.api.objects.pods import GUARANTEED, is_critical, is_terminal
 from kajitori.kit.clock import Clock
+from kajitori.kubelet.cgroups.limits import class_cgroup
+from kajitori.kubelet.cgroups.usage import CgroupFiles
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits
 from kajitori.kubelet.images.puller import normalise
 from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.node.disk_limits import disk_directories, excess, is_limited, sizes
+from kajitori.kubelet.node.disk_reserve import DiskReserve
 from kajitori.kubelet.node.eviction import (
     DISK_SIGNALS,
     Headroom,
@@ -29,11 +32,12 @@ from kajitori.kubelet.node.eviction import (
 )
 from kajitori.kubelet.node.headroom import read_headroom
 from kajitori.kubelet.node.log_rotation import is_too_large, rotate
-from kajitori.kubelet.node.pod_usage import VOLUMES, usage_by_pod
+from kajitori.kubelet.node.pod_usage import VOLUMES, usage_by_pod, wait_for_disk_usage
 from kajitori.kubelet.pods.container_spec import log_path
 from kajitori.kubelet.pods.lifecycle import is_ending
+from kajitori.kubelet.pods.log_links import make_pod_logs
 from kajitori.kubelet.pods.state import PodEnd
-from kajitori.kubelet.pods.termination import spec_grace_s
+from kajitori.kubelet.pods.termination import ending_grace_s, left_to_free, spec_grace_s
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
 from kajitori.kubelet.volumes.in_tree import EMPTY_DIRS
@@ -41,6 +45,12 @@ from kajitori.kubelet.volumes.in_tree import EMPTY_DIRS
 logger = logging.getLogger(__name__)
 
 IMAGES_EVERY_S = 300.0
+FREEING_MAX_S = 60.0
+"""How long, beyond its grace period, the next eviction waits for a pod to free what it holds."""
+STALLED_S = 3.0
+"""After this part of that time, containerd may lack the disk space to record the end of a container."""
+SETTLE_S = 3.0
+"""containerd deletes the files of a removed container or image a moment later."""
 
 ReportNode = Callable[[str, str, str], None]
 """Type, reason and message of an event about the node."""
@@ -74,6 +84,9 @@ class Housekeeping:
         )
         self._images = ImageCollector(runtime, clock, limits, self._images_in_use)
         self._images_at_s = clock.monotonic()
+        self._reserve = DiskReserve(config.containerd.root)
+        self._victims: list[PodWorker] = []
+        """The pods that were evicted since the last check of the pressure."""
 
     @property
     def pressure(self) -> Pressure:
@@ -81,12 +94,15 @@ class Housekeeping:
 
     def headroom(self) -> Headroom:
         images = self._config.containerd.root
-        return read_headroom(self._config.root_dir, images if images.exists() else self._config.root_dir)
+        # The topmost cgroup has a limit if the node is a container, and that of all pods if memory is reserved.
+        names = ("/", class_cgroup(self._config.cgroup, GUARANTEED)) if self._config.containerd.has_cgroups else ()
+        cgroups = [CgroupFiles(self._config.cgroup_root).memory(name) for name in names]
+        return read_headroom(self._config.root_dir, images if images.exists() else self._config.root_dir, cgroups)
 
     async def beat(self) -> bool:
         """Returns whether the node's pressure has changed."""
         before = self.pressure
-        for duty in (self._rotate_logs, self._hold_to_limits, self._collect_images, self._relieve):
+        for duty in (self._rotate_logs, self._hold_to_limits, self._collect_images, self._relieve, self._fill_reserve):
             await self._alone(duty)
         return self.pressure != before
 
@@ -102,11 +118,16 @@ class Housekeeping:
             directory = self._config.log_directory(namespace_of(pod), name_of(pod), worker.state.uid)
             for record in list(worker.state.running()):
                 path = directory / log_path(record.name, record.attempt)
-                if is_too_large(path, self._config.log_bytes_max):
-                    try:
+                try:
+                    if is_too_large(path, self._config.log_bytes_max):
                         await rotate(path, record.id, self._runtime, self._config.log_files_max, self._clock.now())
-                    except (RuntimeFailure, OSError) as error:
-                        logger.warning("the log of %s in %s: %s", record.name, worker.state.full_name, error)
+                    elif not path.exists():
+                        # The runtime still writes to the deleted file, which nobody can read or rotate.
+                        make_pod_logs(self._config, pod)
+                        path.parent.mkdir(exist_ok=True)
+                        await self._runtime.reopen_log(record.id)
+                except (RuntimeFailure, OSError) as error:
+                    logger.warning("the log of %s in %s: %s", record.name, worker.state.full_name, error)
 
     async def _hold_to_limits(self) -> None:
         """End the pods that have written more to the disk than they may."""
@@ -122,9 +143,13 @@ class Housekeeping:
             of_logs = await asyncio.to_thread(sizes, logs, tuple(of_layers))
             of_volumes = await asyncio.to_thread(sizes, volumes, tuple(disk_directories(pod)))
             if why := excess(pod, {name: of_layers[name] + of_logs[name] for name in of_layers}, of_volumes):
-                worker.record_event("Warning", "Evicted", why)
-                worker.stop(PodEnd("Evicted", why, 0.0, disrupted=False))
-                self._metrics.evictions.add("ephemeralpodfs.limit")
+                self._end(worker, PodEnd("Evicted", why, 0.0, disrupted=False), "ephemeralpodfs.limit")
+
+    def _end(self, worker: PodWorker, end: PodEnd, signal: str) -> None:
+        worker.record_event("Warning", end.reason, end.message)
+        worker.stop(end)
+        self._victims.append(worker)
+        self._metrics.evictions.add(signal)
 
     def _evictable(self) -> Iterator[PodWorker]:
         """The pods that any eviction may choose. Nothing would start a critical pod again, above all a static one."""
@@ -155,19 +180,55 @@ class Housekeeping:
     # --- pressure
 
     async def _relieve(self) -> None:
-        """Evict at most one pod per beat, so that the capacity it frees is seen before the next one."""
-        headroom = self.headroom()
-        acting = self._watch.observe(headroom, self._clock.monotonic())
+        """Under pressure, reclaim what no running pod needs, and evict one pod if that is not enough."""
+        victims, self._victims = self._victims, []
+        if not self._watch.observe(self.headroom(), self._clock.monotonic()):
+            return
+        # Without this wait, the usage of the last victim would get an innocent pod evicted.
+        await self._wait_until_freed(victims)
+        acting = self._watch.observe(self.headroom(), self._clock.monotonic())
         if not acting:
             return
         mark = acting[0]
         self._record_event("Warning", "EvictionThresholdMet", f"Attempting to reclaim {mark.resource}")
         if mark.signal in DISK_SIGNALS:
-            await self._images.remove_unused()
-            headroom = self.headroom()
-            if self._watch.is_relieved(headroom):
-                return
-        await self._evict(mark, headroom)
+            await self._alone(self._reclaim_disk)
+            await wait_for_disk_usage([worker.state for worker in self._evictable()], self._runtime, self._clock)
+        headroom = self.headroom()
+        if mark.is_crossed(headroom[mark.signal], with_reclaim=True):
+            await self._evict(mark, headroom)
+
+    async def _fill_reserve(self) -> None:
+        if not self.pressure.disk:
+            await asyncio.to_thread(self._reserve.fill)
+
+    async def _reclaim_disk(self) -> None:
+        """Remove the containers and logs of finished pods, and then the images that are unused."""
+        # Until the API has a pod's result, its containers are the only record of it.
+        finished = [each for each in self._workers() if is_terminal(each.state.pod) and not each.state.is_reclaimed]
+        for worker in finished:
+            worker.reclaim()
+        await self._wait_until_freed(finished)
+        if await self._images.remove_unused():
+            await self._clock.sleep(SETTLE_S)
+
+    async def _wait_until_freed(self, workers: Sequence[PodWorker]) -> None:
+        """Wait until these ended pods have given back what they hold, but not for ever."""
+        if not workers:
+            return
+        grace_s = max(ending_grace_s(worker.state) if any(worker.state.running()) else 0.0 for worker in workers)
+        if not await self._are_freed_within(workers, grace_s + STALLED_S):
+            self._reserve.release_piece()
+            await self._are_freed_within(workers, FREEING_MAX_S - STALLED_S)
+        await self._clock.sleep(SETTLE_S)
+
+    async def _are_freed_within(self, workers: Sequence[PodWorker], limit_s: float) -> bool:
+        until_s = self._clock.monotonic() + limit_s
+        while any(left_to_free(worker.state) for worker in workers):
+            if self._clock.monotonic() >= until_s:
+                return False
+            await self._clock.sleep(1.0)
+        return True
 
     async def _evict(self, mark: Threshold, headroom: Headroom) -> None:
         running = {worker.state.uid: worker for worker in self._evictable()}
@@ -182,6 +243,4 @@ class Housekeeping:
         containers = {name: amount for name, amount in used.get(uid, {}).items() if name != VOLUMES}
         message = eviction_message(mark, headroom[mark.signal], chosen, containers)
         grace_s = 0.0 if mark.grace_s is None else min(self._config.eviction_max_pod_grace_s, spec_grace_s(chosen))
-        running[uid].record_event("Warning", "Evicted", message)
-        running[uid].stop(PodEnd("Evicted", message, grace_s))
-        self._metrics.evictions.add(str(mark.signal))
+        self._end(running[uid], PodEnd("Evicted", message, grace_s), str(mark.signal))

@@ -7,9 +7,8 @@ from weakref import WeakValueDictionary
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
-from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of
 from kajitori.api.objects.local_path import FAILURE_ANNOTATION, being_cloned
-from kajitori.api.objects.pod_claims import claims_of
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType
@@ -77,17 +76,16 @@ class VolumeReconciler:
         finally:
             unsubscribe()
 
-    async def mounted(self, pod: Object) -> None:
-        """Do the work that waited for a user of the pod's volumes, such as an offline expansion, before its containers
+    async def mounted(self, namespace: str, claim: str) -> None:
+        """Do the work that waited for a user of the claim's volume, such as an offline expansion, before its containers
         start. A failure does not hold the pod back; it is retried in the background."""
-        for _, claim in claims_of(pod):
-            for name in [name_of(each) for each in self._volumes.by_index(BY_CLAIM, f"{namespace_of(pod)}/{claim}")]:
-                try:
-                    is_done = await self._reconcile(name) is None
-                except _FAILURES:
-                    is_done = False
-                if not is_done:
-                    self._tasks.add(name)
+        for name in [name_of(each) for each in self._volumes.by_index(BY_CLAIM, f"{namespace}/{claim}")]:
+            try:
+                is_done = await self._reconcile(name) is None
+            except _FAILURES:
+                is_done = False
+            if not is_done:
+                self._tasks.add(name)
 
     def _is_being_copied(self, directory: str) -> bool:
         return bool(self._volumes.by_index(BY_SOURCE, directory))

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Protocol
@@ -11,6 +12,7 @@ from kajitori.api.errors import Conflict, NotFound, StatusError
 from kajitori.api.kinds.core import POD
 from kajitori.api.kinds.node import RUNTIME_CLASS
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.objects.pod_claims import claims_of
 from kajitori.api.objects.resource_claims import (
     FAILED_PREPARE,
     failed_prepare_message,
@@ -29,8 +31,9 @@ from kajitori.kubelet.pods.actions import (
     Action,
     CreateSandbox,
     Finish,
-    MountVolumes,
+    MountVolume,
     PreStop,
+    RefreshVolume,
     RemoveContainer,
     RemoveSandbox,
     ResizeContainer,
@@ -42,6 +45,7 @@ from kajitori.kubelet.pods.actions import (
 from kajitori.kubelet.pods.container_start import ContainerStarter, StartProblem
 from kajitori.kubelet.pods.context import NodeContext
 from kajitori.kubelet.pods.dns import pod_dns
+from kajitori.kubelet.pods.holdings import Holding
 from kajitori.kubelet.pods.hosts_file import LongHostname
 from kajitori.kubelet.pods.log_links import make_pod_logs, remove_log, remove_pod_logs
 from kajitori.kubelet.pods.resize_message import resize_message
@@ -54,10 +58,9 @@ from kajitori.kubelet.pods.termination import STOP_MIN_S, spec_grace_s
 from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, has_own_users, reject_without_support, user_range
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
 from kajitori.kubelet.runtime.interface import Resources, RuntimeFailure, RuntimeNotFound, UserRange
-from kajitori.kubelet.volumes.content import Downward
 from kajitori.kubelet.volumes.image import ImageMountFailed
 from kajitori.kubelet.volumes.local_directory import create_directory
-from kajitori.kubelet.volumes.pod_volumes import MountedVolume, VolumesNode
+from kajitori.kubelet.volumes.pod_volumes import MountedVolume, VolumesNode, volume_named
 from kajitori.kubelet.volumes.problems import AttachLimitExceeded, VolumePending, VolumeProblem
 
 logger = logging.getLogger(__name__)
@@ -116,8 +119,10 @@ class PodActions:
         self._notes.save()
         try:
             match action:
-                case MountVolumes():
-                    await self._mount()
+                case MountVolume():
+                    await self._mount(action.name)
+                case RefreshVolume():
+                    await self._refresh(action.name)
                 case CreateSandbox():
                     await self._create_sandbox(action)
                 case StopSandbox():
@@ -135,7 +140,7 @@ class PodActions:
                 case RemoveContainer():
                     await self._remove_container(action.container_id)
                 case TearDown():
-                    await self._tear_down(remove=action.remove)
+                    await self._tear_down(action)
                 case Finish():
                     await self._finish(status_written)
         except RuntimeNotFound:
@@ -146,14 +151,42 @@ class PodActions:
 
     # --- beginning
 
-    async def _mount(self) -> None:
-        await self.set_up_volumes(Downward(self.starter.field, self.starter.resource))
-        await self._context.mounted(self._state.pod)
-        self._state.volumes_mounted = True
+    async def _mount(self, name: str) -> None:
+        state = self._state
+        state.stale_volumes.discard(name)
+        if state.sandbox is not None and await self._volumes.adopt(state.pod, name, self.starter.downward):
+            # Its object may be gone by now, which must not keep a container from restarting with the old content.
+            state.stale_volumes.add(name)
+        else:
+            await self._set_up_volume(name)
+            self._note_rotation(name)
+        for volume, claim in claims_of(state.pod):
+            if volume["name"] == name:
+                await self._context.mounted(namespace_of(state.pod), claim)
+        state.mounted_volumes.add(name)
 
-    async def set_up_volumes(self, downward: Downward) -> None:
+    async def _refresh(self, name: str) -> None:
+        state = self._state
+        # Discarded first, so that a change during the refresh leads to another one.
+        state.stale_volumes.discard(name)
         try:
-            await self._volumes.set_up(self._state.pod, downward)
+            await self._volumes.refresh(state.pod, name, self.starter.downward)
+        except VolumeProblem as problem:
+            state.stale_volumes.add(name)
+            # A namespace's Secrets and ConfigMaps may go before its pods do.
+            if not state.is_leaving:
+                self._report(problem)
+            raise ActionFailed from None
+        self._note_rotation(name)
+
+    def _note_rotation(self, name: str) -> None:
+        due_s = self._context.contents.next_rotation_s(self._state.uid, volume_named(self._state.pod, name))
+        if due_s is not None:
+            self._state.rotations_s[name] = due_s
+
+    async def _set_up_volume(self, name: str) -> None:
+        try:
+            await self._volumes.set_up(self._state.pod, name, self.starter.downward)
         except AttachLimitExceeded as problem:
             reason = "VolumeAttachmentLimitExceeded"
             self._record_event("Warning", reason, problem.args[0])
@@ -181,15 +214,6 @@ class PodActions:
         except ImageProblem as problem:
             raise ImageMountFailed(f"{problem.reason}: {problem}") from None
         await self._context.image_mounter.mount(name, target)
-
-    async def refresh_volumes(self, downward: Downward) -> None:
-        try:
-            await self._volumes.refresh(self._state.pod, downward)
-        except VolumeProblem as problem:
-            # A namespace's Secrets and ConfigMaps may go before its pods do.
-            if not self._state.is_leaving:
-                self._report(problem)
-            raise ActionFailed from None
 
     async def _create_sandbox(self, action: CreateSandbox) -> None:
         context = self._context
@@ -256,7 +280,7 @@ class PodActions:
             raise ActionFailed from None
 
     async def _user_range(self, handler: str) -> UserRange | None:
-        """Raises NoUserNamespace: a pod that wants its own users must not run with the node's."""
+        """The pod's own user ids, if it asks for some. Raises NoUserNamespace: it must not run with the node's."""
         if not has_own_users(self._state.pod):
             return None
         reject_without_support(handler, (await self._context.runtime.health()).handlers.get(handler))
@@ -267,6 +291,9 @@ class PodActions:
         name = self._state.spec.get("runtimeClassName")
         if not name:
             return ""
+        if self._state.sandboxes:
+            # A lost sandbox is replaced even while the API server is away.
+            return self._state.sandboxes[0].runtime_handler
         try:
             return str((await self._context.client.get(RUNTIME_CLASS, name)).get("handler") or "")
         except NotFound as error:
@@ -295,9 +322,15 @@ class PodActions:
         await self._post_start(action, container_id)
 
     async def _wait_for_guard(self, container: str) -> None:
-        """A container must not send its first packet before the pod's network policies are in force."""
+        """Wait until the pod's NetworkPolicies are in force, so that no packet leaves before. Raises ActionFailed.
+
+        Only the first container of a sandbox waits: a restart must not depend on the API server.
+        """
         guard, ips = self._context.guard, self.starter.pod_ips
-        if guard is None or not ips or not (problem := await guard(self._state.pod, ips)):
+        if guard is None or not ips or self._state.has_used_sandbox:
+            return
+        problem = await guard(self._state.pod, ips)
+        if not problem:
             return
         self._record_event("Warning", "NetworkNotReady", f"network is not ready: {problem}")
         self._state.waiting[container] = Waiting("ContainerCreating", problem)
@@ -424,39 +457,71 @@ class PodActions:
             if record.id == container_id and not state.restarting_all:
                 remove_log(self._context.config, state.pod, record)
 
-    async def _tear_down(self, *, remove: bool) -> None:
-        state, context = self._state, self._context
-        await self._release_devices()
+    async def _tear_down(self, action: TearDown) -> None:
+        """Free each holding, even if another fails: a driver that is down must not keep the disk full."""
+        steps = {
+            Holding.DEVICES: self._release_devices,
+            Holding.VOLUMES: self._release_volumes,
+            Holding.WATCHES: self._release_watches,
+            Holding.CGROUP: self._remove_cgroup,
+            Holding.CONTAINERS: self._remove_from_runtime,
+            Holding.LOGS: self._remove_logs,
+        }
+        has_failed = False
+        for holding in action.holdings:
+            try:
+                await steps[holding]()
+                self._state.freed.add(holding)
+            except ActionFailed:
+                has_failed = True
+            except (RuntimeFailure, OSError) as error:
+                logger.warning("pod %s: cannot free its %s: %s", self._state.full_name, holding.name.lower(), error)
+                has_failed = True
+        if has_failed:
+            raise ActionFailed
+
+    async def _release_volumes(self) -> None:
+        self._state.mounted_volumes.clear()
+        self._state.rotations_s.clear()
         try:
-            await self._volumes.tear_down(state.pod)
+            await self._volumes.tear_down(self._state.pod)
         except VolumeProblem as problem:
             self._report(problem)
             raise ActionFailed from None
-        except OSError as error:
-            logger.warning("cannot remove the volumes of pod %s: %s", state.full_name, error)
-            raise ActionFailed from None
-        if remove:
-            for records in state.containers.values():
-                for record in records:
-                    await context.runtime.remove_container(record.id)
-            for sandbox in state.sandboxes:
-                await context.runtime.remove_sandbox(sandbox.id)
-            await end_cgroup(pod_cgroup(context.config.cgroup, state.pod), context.config.cgroup_root)
-        state.volumes_mounted = False
-        state.torn_down = True
+
+    async def _release_watches(self) -> None:
+        self._context.images.forget(self._state.uid)
+        self._context.objects.release(self._state.uid)
+
+    async def _remove_cgroup(self) -> None:
+        config = self._context.config
+        await end_cgroup(pod_cgroup(config.cgroup, self._state.pod), config.cgroup_root)
+
+    async def _remove_from_runtime(self) -> None:
+        state, runtime = self._state, self._context.runtime
+        for record in [record for records in state.containers.values() for record in records]:
+            with suppress(RuntimeNotFound):
+                await runtime.remove_container(record.id)
+        for sandbox in state.sandboxes:
+            with suppress(RuntimeNotFound):
+                await runtime.remove_sandbox(sandbox.id)
+
+    async def _remove_logs(self) -> None:
+        config, pod = self._context.config, self._state.pod
+        logs = config.log_directory(namespace_of(pod), name_of(pod), self._state.uid)
+        await asyncio.to_thread(remove_pod_logs, logs, config.system_logs)
 
     async def _finish(self, status_written: Drained) -> None:
         state, context, pod = self._state, self._context, self._state.pod
-        logs = context.config.log_directory(namespace_of(pod), name_of(pod), state.uid)
+        # Once more, because a container that was still being removed may have kept the cgroup in use.
+        await self._remove_cgroup()
         try:
             await asyncio.to_thread(remove_tree, context.config.pod_dir(state.uid))
-            await asyncio.to_thread(remove_pod_logs, logs, context.config.system_logs)
         except OSError as error:
             logger.warning("pod %s: %s", state.full_name, error)
             raise ActionFailed from None
-        context.images.forget(state.uid)
-        context.objects.release(state.uid)
         if not state.removed:
+            # Controllers count the pod by its last status, which cannot be written after the deletion.
             await status_written()
             try:
                 await context.client.delete(POD, name_of(pod), namespace_of(pod), grace_period_s=0, uid=state.uid)

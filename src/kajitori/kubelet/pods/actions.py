@@ -4,11 +4,27 @@ only one runs at a time."""
 from dataclasses import dataclass
 
 from kajitori.api.objects.pods import ContainerKind
+from kajitori.kubelet.pods.holdings import Holding
 
 
 @dataclass(frozen=True, slots=True)
-class MountVolumes:
-    key = "volumes"
+class MountVolume:
+    name: str
+
+    @property
+    def key(self) -> str:
+        return f"mount {self.name}"
+
+
+@dataclass(frozen=True, slots=True)
+class RefreshVolume:
+    """Update the content of a mounted volume, such as a Secret or a token."""
+
+    name: str
+
+    @property
+    def key(self) -> str:
+        return f"refresh {self.name}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,15 +113,15 @@ class RemoveContainer:
 
 @dataclass(frozen=True, slots=True)
 class TearDown:
-    """Unmount, and remove every container and sandbox when the pod leaves the node."""
+    """Free these holdings of a pod in which nothing runs any more."""
 
-    remove: bool
+    holdings: tuple[Holding, ...]
     key = "teardown"
 
 
 @dataclass(frozen=True, slots=True)
 class Finish:
-    """Delete the pod in the API."""
+    """Remove the pod's directory, and delete the pod in the API."""
 
     key = "finish"
 
@@ -122,7 +138,8 @@ class Report:
 
 
 Action = (
-    MountVolumes
+    MountVolume
+    | RefreshVolume
     | CreateSandbox
     | StopSandbox
     | RemoveSandbox

@@ -67,9 +67,10 @@ class ContainerStarter:
         self._context = context
         self._state = state
         self._volumes = volumes
+        self.downward = Downward(self.field, self.resource)
 
     async def start(self, action: StartContainer, record_event: RecordEvent) -> str:
-        """The new container's id; raises StartProblem."""
+        """Make the container run, and return its id. Raises StartProblem."""
         pod, sandbox = self._state.pod, self._state.sandbox
         container = container_named(pod["spec"], action.name)
         if sandbox is None or container is None:
@@ -82,7 +83,7 @@ class ContainerStarter:
             raise StartProblem(problem.reason, str(problem), problem.retry_s) from None
         except RuntimeFailure as error:
             raise StartProblem("ImageInspectError", str(error), CONFIG_RETRY_S) from None
-        await self._set_up_late_volumes(pod, container, record_event)
+        await self._restore_volumes(pod, container, record_event)
         try:
             resolved = await self._resolve(pod, container, action, name, image, sandbox.runtime_handler)
         except (
@@ -100,14 +101,14 @@ class ContainerStarter:
             raise StartProblem("CreateContainerConfigError", text, CONFIG_RETRY_S) from None
         return await self._create_and_start(pod, container, resolved, sandbox, record_event)
 
-    async def _set_up_late_volumes(self, pod: Object, container: Object, record_event: RecordEvent) -> None:
-        """A debug container may use volumes that no container used before it came, and a directory may have vanished
-        since the pod started."""
+    async def _restore_volumes(self, pod: Object, container: Object, record_event: RecordEvent) -> None:
+        """Set up those of the container's volumes again whose directory has vanished. The runtime would silently make
+        an empty one."""
         used = {use["name"] for field in USES for use in container.get(field) or ()}
-        if all(map(self._volumes.is_ready, used)):
-            return
         try:
-            await self._volumes.set_up(pod, Downward(self.field, self.resource))
+            for name in sorted(used):
+                if not self._volumes.is_ready(name):
+                    await self._volumes.set_up(pod, name, self.downward)
         except VolumeProblem as problem:
             record_event("Warning", "FailedMount", str(problem))
             raise StartProblem("ContainerCreating", str(problem), CONFIG_RETRY_S) from None
@@ -205,7 +206,7 @@ class ContainerStarter:
         )
 
     def _env_file(self, reference: Object) -> str:
-        """Raises OSError, ValueError, ConfigProblem."""
+        """The text of the file that a `fileKeyRef` names. Raises OSError, ValueError, ConfigProblem."""
         volume = self._volumes.paths.get(reference["volumeName"])
         if volume is None:
             name = reference["volumeName"]

@@ -4,7 +4,7 @@ from kajitori.api.meta import Object
 from kajitori.api.objects.pod_phase import restarts_after
 from kajitori.api.objects.pods import ContainerKind
 from kajitori.api.times import timestamp
-from kajitori.kubelet.pods.lifecycle import is_interrupted, is_started
+from kajitori.kubelet.pods.lifecycle import has_ended_for_good, is_interrupted, is_started
 from kajitori.kubelet.pods.resizing import applied, in_force
 from kajitori.kubelet.pods.state import PodState, Waiting, kind_of, reported_containers
 from kajitori.kubelet.pods.stops import StopReason
@@ -98,7 +98,10 @@ def _state(state: PodState, newest: ContainerRecord | None, container: Object, *
         return {"running": {"startedAt": timestamp(newest.started_s)}}
     if newest is not None and newest.state is ContainerState.EXITED:
         is_shown_as_waiting = waiting is not None or _hides_its_end(state, container, newest)
-        if ending or not is_shown_as_waiting:
+        # The reason of a failed start or hook says nothing about a container that will not run again.
+        is_main = kind_of(state.spec, name) is ContainerKind.MAIN
+        is_last_run = ending or (is_main and has_ended_for_good(state, container))
+        if is_last_run or not is_shown_as_waiting:
             return {"terminated": terminated(newest)}
     return _waiting(waiting or _default_waiting(state))
 

@@ -22,7 +22,8 @@ from kajitori.kubelet.volumes.interface import VolumePlugin
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
 
 Guard = Callable[[Object, Sequence[str]], Awaitable[str]]
-"""Called with a pod and its addresses before one of its containers starts. Returns why it must not start yet, or ""."""
+"""Called with a pod and its addresses before the first container starts in a sandbox. Returns why it must not start
+yet, or ""."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,8 +47,8 @@ class NodeContext:
     host_dns: Callable[[], DnsConfig]
     volume_plugins: Mapping[str, VolumePlugin]
     """Plugins with state for the whole node, by the field that selects them."""
-    mounted: Callable[[Object], Awaitable[None]]
-    """Called with each pod whose volumes have been set up."""
+    mounted: Callable[[str, str], Awaitable[None]]
+    """Called with the namespace and name of each claim whose volume has been set up."""
     devices: DeviceManager
     ensure_sandbox_image: Callable[[], Awaitable[None]]
     """Called before each new sandbox. Raises RuntimeFailure."""

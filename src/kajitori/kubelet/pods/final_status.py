@@ -7,13 +7,15 @@ from kajitori.kubelet.pods.state import LOST_EXIT_CODE, LOST_REASON
 NEVER_SEEN = "The container could not be located when the pod was terminated"
 
 
-def final_status(pod: Object, status: Object) -> Object:
-    """Call a container failed if its turn had come and there is no record of its end. A pod that ended before it could
-    run has failed, but for a static one, which its file may bring back.
+def final_status(pod: Object, status: Object, *, was_initializing: bool = False) -> Object:
+    """The status with every container failed whose turn had come, and of whose end there is no record.
+
+    A pod that ended before it could run has failed, but for a static one, which its file may bring back.
+    `was_initializing` says that its end stopped an init container, whose exit code then proves nothing.
     """
     inits, mains = status.get("initContainerStatuses") or [], status["containerStatuses"]
     found = dict(status)
-    if _reached_main_containers(pod["spec"], inits, mains):
+    if not was_initializing and _reached_main_containers(pod["spec"], inits, mains):
         found["containerStatuses"] = [_ended(container) for container in mains]
     if inits:
         reached = max((number for number, init in enumerate(inits, 1) if _has_begun(init)), default=1)

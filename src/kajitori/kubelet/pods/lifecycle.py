@@ -11,7 +11,6 @@ from kajitori.api.values.go_durations import go_duration
 from kajitori.kubelet.pods.actions import (
     Action,
     CreateSandbox,
-    MountVolumes,
     RemoveContainer,
     RemoveSandbox,
     Report,
@@ -29,6 +28,7 @@ from kajitori.kubelet.pods.restart_policy import next_turn, restarts
 from kajitori.kubelet.pods.state import PodEnd, PodState, Waiting, container_named
 from kajitori.kubelet.pods.stops import STOP_RULES, StopReason
 from kajitori.kubelet.pods.termination import STOP_MIN_S, end, kill, kill_all, spec_grace_s
+from kajitori.kubelet.pods.volume_plan import lacks_volumes, missing_volumes, mount_volumes, refresh_volumes
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 DEAD_CONTAINERS_KEPT = 1
@@ -46,6 +46,8 @@ def decide(state: PodState, now_s: float) -> Plan:
     if not state.observed or state.finished:
         return plan
     _check_deadline(state, now_s, plan)
+    if needs_volumes(state):
+        refresh_volumes(state, plan)
     if is_ending(state):
         end(state, now_s, plan)
     else:
@@ -99,6 +101,11 @@ def is_ending(state: PodState) -> bool:
     return state.is_leaving or state.end is not None or is_over(state)
 
 
+def needs_volumes(state: PodState) -> bool:
+    """Whether a container may still read the pod's volumes. A token can expire during a long grace period."""
+    return any(state.running()) or not is_ending(state)
+
+
 def is_over(state: PodState) -> bool:
     """Whether every container has terminated permanently (or the API already says that the pod has)."""
     if is_terminal(state.pod):
@@ -142,9 +149,7 @@ def _compute_pod_actions(state: PodState, now_s: float, plan: Plan) -> None:
     _remove_dead_containers(state, plan)
     _resize(state, plan)
     _stop_unwanted_containers(state, now_s, plan)
-    if not state.volumes_mounted:
-        plan.actions.append(MountVolumes())
-        return
+    mount_volumes(state, plan)
     if state.sandbox is None:
         _create_sandbox(state, now_s, plan)
         return
@@ -183,6 +188,8 @@ def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
         # The containers that ran must not run again, and the others would have to do without them.
         state.end = PodEnd("", "")
         plan.wake(now_s)
+        return
+    if missing_volumes(state):
         return
     begins_now = CreateSandbox.key not in state.busy and state.retry_at_s.get(CreateSandbox.key, 0.0) <= now_s
     if old is not None and begins_now:
@@ -233,6 +240,9 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
     record = state.latest(name)
     if state.is_starting(name):
         return True
+    if lacks_volumes(state, container):
+        # A first start keeps its place in the order; a restart holds up no other container.
+        return record is None
     # A new image starts without the back-off that the old one had earned.
     is_new = record is not None and has_changed(container, record)
     backoff = None if is_new else state.backoffs.get(name)

@@ -12,6 +12,7 @@ from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, BadManifest, c
 logger = logging.getLogger(__name__)
 
 LIMIT_S = 10.0
+PAGE_SOURCE = "http"
 
 
 class ManifestUrl:
@@ -24,6 +25,11 @@ class ManifestUrl:
         self._text = b""
         self._complained = ""
         self.pods: tuple[Object, ...] = ()
+
+    @property
+    def was_read(self) -> bool:
+        """Whether the page has had a valid content since the agent started."""
+        return bool(self._text)
 
     async def refresh(self) -> None:
         try:
@@ -73,4 +79,4 @@ class ManifestUrl:
             if not isinstance(items, list) or not all(isinstance(item, dict) for item in items):
                 raise BadManifest("items must be a list of Pods")
             items = [{"apiVersion": "v1", "kind": "Pod", **item} for item in items]
-        return tuple(completed(item, f"url:{self._url}", "http", self._node_name) for item in items)
+        return tuple(completed(item, f"url:{self._url}", PAGE_SOURCE, self._node_name) for item in items)

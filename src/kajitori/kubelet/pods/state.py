@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from kajitori.api.meta import Object, is_deleting, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import ContainerKind, containers_of, is_sidecar, may_restart_all
 from kajitori.api.times import parse_timestamp
+from kajitori.kubelet.pods.holdings import FREED_WHEN_FINISHED, Holding
 from kajitori.kubelet.pods.stops import STOP_RULES, StopReason
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, SandboxRecord
 
@@ -73,9 +74,14 @@ class PodState:
     """Whether a DRA driver may still have devices prepared for the pod."""
     device_health: dict[str, list[Object]] = field(default_factory=dict)
     """The `allocatedResourcesStatus` of each container."""
-    volumes_mounted: bool = False
-    torn_down: bool = False
-    """Whether the volumes are unmounted and nothing is left in the runtime."""
+    mounted_volumes: set[str] = field(default_factory=set)
+    stale_volumes: set[str] = field(default_factory=set)
+    """Names of volumes whose content may be outdated."""
+    rotations_s: dict[str, float] = field(default_factory=dict)
+    """When a volume needs a new token, by its name. Tokens expire by wall time, so this is since the epoch."""
+    freed: set[Holding] = field(default_factory=set)
+    is_reclaimed: bool = False
+    """Whether the node needs the disk space that this finished pod still holds."""
     finished: bool = False
     """Whether the object is gone from the API and from the node, so that the worker ends."""
     sandboxes: Sequence[SandboxRecord] = ()
@@ -116,6 +122,8 @@ class PodState:
     """Why a resize that was granted has not come about."""
     end: PodEnd | None = None
     ending_since_s: float | None = None
+    was_initializing: bool = False
+    """Whether the pod's end found an init container running."""
     started_s: float | None = None
     """When the node took the pod on, since the epoch: status.startTime."""
     began_s: float | None = None
@@ -128,6 +136,17 @@ class PodState:
     def is_starting(self, name: str) -> bool:
         """Whether the container's start is in progress, which lasts until its postStart hook has ended."""
         return f"container {name}" in self.busy
+
+    @property
+    def torn_down(self) -> bool:
+        """Whether nothing runs, and all that a finished pod gives back is freed."""
+        return self.freed.issuperset(FREED_WHEN_FINISHED)
+
+    @property
+    def has_used_sandbox(self) -> bool:
+        """Whether a container has ever been created in the current sandbox."""
+        runs = (*(records[0] for records in self.containers.values()), *self.last_ended.values())
+        return self.sandbox is not None and any(run.sandbox_id == self.sandbox.id for run in runs)
 
     @property
     def may_run_something(self) -> bool:

@@ -20,7 +20,7 @@ class BadManifest(Exception):
 
 
 def static_pod(text: bytes, file: Path, node: str) -> Object:
-    """Raises BadManifest."""
+    """The pod that a file describes. Raises BadManifest."""
     try:
         pod = load_yaml(text)
     except YamlError as error:
@@ -29,7 +29,8 @@ def static_pod(text: bytes, file: Path, node: str) -> Object:
 
 
 def completed(pod: Object, place: str, source: str, node: str) -> Object:
-    """`place` is hashed into the pod's uid; `source` names the kind of place. Raises BadManifest."""
+    """The pod with its uid and defaults. `place` is hashed into the pod's uid; `source` names the kind of place.
+    Raises BadManifest."""
     try:
         return _complete(pod, place, source, node)
     except (AttributeError, KeyError, TypeError, ValueError) as error:  # no API server has checked the types

@@ -10,29 +10,35 @@ happens.
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, annotations_of, is_deleting, key_of, name_of, namespace_of, uid_of
-from kajitori.api.objects.pods import is_static
+from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, uid_of
+from kajitori.api.objects.pods import SOURCE, is_static
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node_files import STATIC_PODS
 from kajitori.kubelet.plugins.paths import node_files
-from kajitori.kubelet.pods.manifest_url import ManifestUrl
+from kajitori.kubelet.pods.manifest_url import PAGE_SOURCE, ManifestUrl
 from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, BadManifest, static_pod
 from kajitori.kubelet.pods.worker import PodWorker
 
 logger = logging.getLogger(__name__)
 
-LOOK_EVERY_S, NODE_LOOK_S = 20.0, 2.0
+LOOK_EVERY_S, NODE_LOOK_S, GATHER_S = 20.0, 2.0, 1.0
 
-Key = tuple[str, str]
-"""Namespace and name."""
+
+@dataclass(slots=True)
+class _Manifest:
+    """What a file held when it was read last."""
+
+    time_and_size: tuple[int, int] = (0, 0)
+    pod: Object | None = None
 
 
 ListFiles = Callable[[], list[Path]]
@@ -58,9 +64,11 @@ class StaticPods:
         workers: Mapping[str, PodWorker],
         start: Callable[[Object], PodWorker],
         node: Callable[[], Object | None],
+        end_earlier_versions: Callable[[Collection[Object]], Awaitable[None]],
     ) -> None:
-        """`workers` are those of all pods, by uid; `start` starts a new one. Without files and a page, this only
-        removes the mirrors that an earlier agent left."""
+        """`workers` are those of all pods, by uid; `start` starts a new one. `end_earlier_versions` gives a worker to
+        what still runs under the names of new pods. Without files and a page, this only removes the mirrors that an
+        earlier agent left."""
         self._list_files = list_files
         self._page = page
         self._node_name = node_name
@@ -69,39 +77,67 @@ class StaticPods:
         self._workers = workers
         self._start = start
         self._node = node
-        self._read: dict[Path, tuple[tuple[int, int], Object | None]] = {}
-        """Each file's time and size, and the pod that it described last."""
+        self._end_earlier_versions = end_earlier_versions
+        self._read: dict[Path, _Manifest] = {}
         self._own: set[str] = set()
-        self._mirrors: dict[Key, Object] = {}
-        self._changed = asyncio.Event()
+        self._mirrors: dict[ObjectKey, Object] = {}
+        self._wanted: dict[str, Object] = {}
+        """The pods that the files and the page describe, by uid."""
+        self.files_read = asyncio.Event()
+        """Set when the pods of the files have their workers."""
+        self._has_started_page = page is None
+        self._pods_changed = asyncio.Event()
+        self._mirrors_changed = asyncio.Event()
 
     async def run(self) -> None:
-        """Runs until cancelled."""
-        while True:
-            self._changed.clear()
+        """Runs until cancelled. The files wait neither for the page nor for the API server."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._keep_pods(), name="static pods")
+            group.create_task(self._keep_mirrors(), name="mirror pods")
             if self._page is not None:
-                await self._page.refresh()
-            self.sync()
+                group.create_task(self._follow_page(self._page), name="static pod URL")
+
+    async def _keep_pods(self) -> None:
+        while True:
+            self._pods_changed.clear()
+            await self._sync()
+            await self._wait(self._pods_changed, LOOK_EVERY_S if self._list_files else None)
+
+    async def _follow_page(self, page: ManifestUrl) -> None:
+        while True:
+            await page.refresh()
+            self._pods_changed.set()
+            await self._clock.sleep(LOOK_EVERY_S)
+
+    async def _keep_mirrors(self) -> None:
+        await self.files_read.wait()
+        while True:
+            self._mirrors_changed.clear()
             try:
                 await self._mirror()
             except (StatusError, Disconnected) as error:
                 logger.info("cannot sync mirror pods: %s", error)
-            if self._list_files is None and self._page is None and not self._mirrors:
-                await self._changed.wait()
-            else:
-                # A mirror belongs to the Node, which may not be registered yet.
-                wait_s = LOOK_EVERY_S if self._node() else NODE_LOOK_S
-                with contextlib.suppress(TimeoutError):
-                    await within(self._clock, wait_s, self._changed.wait())
-            # Several changes often come together, and a change that is undone at once must not make this loop spin.
-            await self._clock.sleep(1.0)
+            # A mirror belongs to the Node, which may not be registered yet.
+            again_s = LOOK_EVERY_S if self._node() else NODE_LOOK_S
+            await self._wait(self._mirrors_changed, again_s if self._wanted or self._mirrors else None)
+
+    async def _wait(self, changed: asyncio.Event, limit_s: float | None) -> None:
+        with contextlib.suppress(TimeoutError):
+            await (changed.wait() if limit_s is None else within(self._clock, limit_s, changed.wait()))
+        # Several changes often come together, and a change that is undone at once must not make a loop spin.
+        await self._clock.sleep(GATHER_S)
 
     def changed(self) -> None:
-        """Call this when a pod of this node has ended, or a mirror was changed."""
-        self._changed.set()
+        """Call this when a pod of this node has ended."""
+        self._pods_changed.set()
+
+    def is_awaited(self, source: str) -> bool:
+        """Whether pods from this source may still be missing, because it has not been read since the agent started."""
+        return source == PAGE_SOURCE and not self._has_started_page
 
     def mirrored(self, kind: WatchEventType, mirror: Object) -> None:
-        key = namespace_of(mirror), name_of(mirror)
+        """Take in a change of a mirror pod."""
+        key = key_of(mirror)
         if kind is WatchEventType.DELETED:
             self._mirrors.pop(key, None)
         else:
@@ -110,21 +146,27 @@ class StaticPods:
             worker = self._workers.get(annotations_of(mirror)[ANNOTATION_MIRROR_POD])
             if worker is not None and is_static(worker.state.pod) and key_of(worker.state.pod) == key_of(mirror):
                 worker.mirrored(mirror)
-        self.changed()
+        self._mirrors_changed.set()
 
-    def sync(self) -> None:
+    async def _sync(self) -> None:
         """Start the pods that the files and the page describe, and end those that they no longer do."""
+        is_page_read = self._page is None or self._page.was_read
         wanted = {uid_of(pod): pod for pod in (*self._of_files(), *self._of_page())}
         for uid in self._own - wanted.keys():
             if worker := self._workers.get(uid):
                 worker.remove()
-        taken = {(namespace_of(w.state.pod), name_of(w.state.pod)) for w in self._workers.values()}
+        if wanted.keys() - self._workers.keys():
+            await self._end_earlier_versions(wanted.values())
+        # A new version waits for the end of the old one, which may hold its ports and files.
+        taken = {key_of(worker.state.pod) for worker in self._workers.values()}
         for uid, pod in wanted.items():
-            key = namespace_of(pod), name_of(pod)
-            if uid not in self._workers and key not in taken:
-                taken.add(key)
+            if uid not in self._workers and key_of(pod) not in taken:
+                taken.add(key_of(pod))
                 self._start(pod)
         self._own = (self._own | wanted.keys()) & self._workers.keys()
+        self._wanted, self._has_started_page = wanted, is_page_read
+        self.files_read.set()
+        self._mirrors_changed.set()
 
     def _of_page(self) -> Iterable[Object]:
         return self._page.pods if self._page is not None else ()
@@ -135,28 +177,29 @@ class StaticPods:
         files = [file for file in self._list_files() if file.is_file() and not file.name.startswith(".")]
         self._read = {file: known for file, known in self._read.items() if file in files}
         for file in files:
-            status = file.stat()
-            signature, (known, pod) = (status.st_mtime_ns, status.st_size), self._read.get(file, ((0, 0), None))
-            if signature != known:
+            status, manifest = file.stat(), self._read.setdefault(file, _Manifest())
+            if manifest.time_and_size != (status.st_mtime_ns, status.st_size):
+                manifest.time_and_size = status.st_mtime_ns, status.st_size
                 try:
                     if status.st_size > FILE_BYTES_MAX:
                         raise BadManifest(f"larger than {FILE_BYTES_MAX} bytes")
-                    pod = static_pod(file.read_bytes(), file, self._node_name)
+                    manifest.pod = static_pod(file.read_bytes(), file, self._node_name)
                 except (BadManifest, OSError) as error:
                     # A file that is being written, or has a mistake in it, must not end a running pod.
                     logger.warning("static pod %s: %s", file, error)
-                self._read[file] = signature, pod
-            if pod is not None:
-                yield pod
+            if manifest.pod is not None:
+                yield manifest.pod
 
     async def _mirror(self) -> None:
-        said = (*(pod for _, pod in self._read.values() if pod is not None), *self._of_page())
-        wanted = {(namespace_of(pod), name_of(pod)): pod for pod in said}
+        """Delete the mirrors that no longer match a static pod, and create those that are missing."""
+        wanted = {key_of(pod): pod for pod in self._wanted.values()}
         for key, mirror in list(self._mirrors.items()):
             pod = wanted.get(key)
+            if pod is None and self.is_awaited(annotations_of(mirror).get(SOURCE, "")):
+                continue
             if pod is None or is_deleting(mirror) or annotations_of(mirror)[ANNOTATION_MIRROR_POD] != uid_of(pod):
                 try:
-                    await self._client.delete(POD, key[1], key[0], grace_period_s=0, uid=uid_of(mirror))
+                    await self._client.delete(POD, key.name, key.namespace, grace_period_s=0, uid=uid_of(mirror))
                 except NotFound:
                     self._mirrors.pop(key, None)
         node = self._node()

@@ -7,14 +7,15 @@ from kajitori.api.meta import Object, condition_is, condition_of, set_condition
 from kajitori.api.objects.pod_phase import Progress, next_phase, restarts_after
 from kajitori.api.objects.pods import TERMINAL, is_sidecar, may_restart_all, qos_class
 from kajitori.api.times import timestamp
-from kajitori.kubelet.pods.actions import TearDown
 from kajitori.kubelet.pods.container_status import container_status
 from kajitori.kubelet.pods.final_status import final_status
 from kajitori.kubelet.pods.granted import IN_PROGRESS, PENDING
+from kajitori.kubelet.pods.holdings import Holding
 from kajitori.kubelet.pods.lifecycle import has_ended_for_good, has_succeeded, init_failed, is_ending, is_started
 from kajitori.kubelet.pods.resource_status import pod_resources
 from kajitori.kubelet.pods.restart_all import CONDITION as RESTARTING_ALL
 from kajitori.kubelet.pods.state import PodState
+from kajitori.kubelet.pods.termination import left_to_free
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 RESIZES = (PENDING, IN_PROGRESS)
@@ -75,7 +76,9 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
     elif phase in TERMINAL and phase == old.get("phase"):  # an earlier agent may have ended the pod
         status |= {"reason": old.get("reason"), "message": old.get("message")}
     found = {key: value for key, value in status.items() if value is not None}
-    return final_status(state.pod, found) if state.torn_down or phase in TERMINAL else found
+    if state.torn_down or phase in TERMINAL:
+        return final_status(state.pod, found, was_initializing=state.was_initializing)
+    return found
 
 
 def _status_of(state: PodState, container: Object, field: str, old: Object, ending: bool) -> Object:
@@ -105,11 +108,12 @@ def known_status(state: PodState) -> Object:
 
 
 def _is_history(state: PodState, old: Object) -> bool:
-    """Whether the pod's end has been reported, and its containers are gone or being removed. A finalizer may still keep
-    the object."""
-    if not state.is_leaving or old.get("phase") not in TERMINAL:
+    """Whether the pod's last status has been reported, and its containers are gone or being removed, so that their
+    records can no longer confirm it."""
+    is_sandbox_stopped = not condition_is({"status": old}, "PodReadyToStartContainers")
+    if old.get("phase") not in TERMINAL or not is_sandbox_stopped:
         return False
-    return state.torn_down or TearDown.key in state.busy or not state.containers
+    return not state.containers or Holding.CONTAINERS in left_to_free(state)
 
 
 def _rejected(state: PodState) -> bool:
@@ -252,7 +256,9 @@ def _ready_to_start(state: PodState) -> Object:
 
 
 def _initialized_condition(state: PodState, phase: str, inits: list[Object]) -> Object:
-    if _is_initialized(state) or phase == "Succeeded" or _was_initialized(state):
+    # An init container that exits with 0 because its pod ends must not make the condition true for ever.
+    is_stopping_init = state.was_initializing and phase not in TERMINAL
+    if (_is_initialized(state) and not is_stopping_init) or phase == "Succeeded" or _was_initialized(state):
         reason = {"reason": "PodCompleted"} if phase == "Succeeded" else {}
         return {"type": "Initialized", "status": "True"} | reason
     sidecars = _sidecars(state)

@@ -8,7 +8,18 @@ from collections.abc import Iterator
 
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import ContainerKind
-from kajitori.kubelet.pods.actions import Finish, PreStop, Report, StopContainer, StopSandbox, TearDown
+from kajitori.kubelet.pods.actions import (
+    CreateSandbox,
+    Finish,
+    MountVolume,
+    PreStop,
+    RefreshVolume,
+    Report,
+    StopContainer,
+    StopSandbox,
+    TearDown,
+)
+from kajitori.kubelet.pods.holdings import EVICTIONS, FREED_WHEN_EVICTED, FREED_WHEN_FINISHED, Holding
 from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.state import PodState, container_named, kind_of
 from kajitori.kubelet.runtime.interface import ContainerRecord
@@ -21,11 +32,13 @@ STOP_MIN_S = 2.0
 
 
 def spec_grace_s(pod: Object) -> float:
+    """The pod's `terminationGracePeriodSeconds`."""
     grace = pod["spec"].get("terminationGracePeriodSeconds")
     return GRACE_DEFAULT_S if grace is None else float(grace)
 
 
 def ending_grace_s(state: PodState) -> float:
+    """The grace period of the pod's end: that of its deletion, or else of its eviction, or else of its spec."""
     asked = state.pod["metadata"].get("deletionGracePeriodSeconds")
     if state.is_leaving and asked is not None:
         return max(GRACE_OF_POD_MIN_S, float(asked))
@@ -35,31 +48,48 @@ def ending_grace_s(state: PodState) -> float:
 
 
 def end(state: PodState, now_s: float, plan: Plan) -> None:
-    """End the containers, then the sandbox, then the rest."""
+    """Plan the next step of a pod's end: its containers stop, then its sandbox, and then its holdings are freed."""
     if state.ending_since_s is None:
         state.ending_since_s = now_s
-    running = list(state.running())
-    if running:
+        state.was_initializing = any(kind_of(state.spec, run.name) is ContainerKind.INIT for run in state.running())
+    if any(state.running()):
         kill_all(state, state.ending_since_s + ending_grace_s(state), plan, now_s)
         return
-    if any(key.startswith("container ") or key in ("sandbox", "volumes") for key in state.busy):
+    if _is_setting_up(state):
+        # What such an action makes after the tear-down would stay for ever.
         return
     ready = [sandbox for sandbox in state.sandboxes if sandbox.ready]
     if ready:
         plan.actions.append(StopSandbox(ready[0].id))
-        return
-    if not state.torn_down or (state.is_leaving and (state.sandboxes or state.containers)):
-        plan.actions.append(TearDown(remove=state.is_leaving))
-        return
-    if state.is_leaving:
+    elif holdings := left_to_free(state):
+        plan.actions.append(TearDown(holdings))
+    elif state.is_leaving:
         plan.actions.append(Finish())
 
 
+def _is_setting_up(state: PodState) -> bool:
+    """Whether an action is in progress that makes a container, a sandbox or the content of a volume."""
+    names = [volume["name"] for volume in state.spec.get("volumes") or ()]
+    keys = {CreateSandbox.key, *(action(name).key for name in names for action in (MountVolume, RefreshVolume))}
+    return state.may_run_something or not keys.isdisjoint(state.busy)
+
+
+def left_to_free(state: PodState) -> tuple[Holding, ...]:
+    """The holdings that an ended pod must give back, and still has."""
+    reason = state.end.reason if state.end else (state.pod.get("status") or {}).get("reason")
+    frees_everything = state.is_leaving or state.is_reclaimed or reason in EVICTIONS
+    due = FREED_WHEN_EVICTED if frees_everything else FREED_WHEN_FINISHED
+    # The runtime may list a container only after the others were removed, if its start was cancelled.
+    freed = state.freed - {Holding.CONTAINERS} if state.sandboxes or state.containers else state.freed
+    return tuple(holding for holding in due if holding not in freed)
+
+
 def kill_all(state: PodState, deadline_s: float, plan: Plan, now_s: float) -> None:
-    running = {record.name: record for record in state.running()}
-    for record in list(state.running()):
-        waits = any(name in running for name in _before(state.spec, record.name))
-        kill(state, record, deadline_s, "", plan, now_s, is_its_turn=not waits)
+    """Plan the next step in ending each running container, with sidecars last."""
+    running = {record.name for record in state.running()}
+    for record in state.running():
+        is_its_turn = running.isdisjoint(_before(state.spec, record.name))
+        kill(state, record, deadline_s, "", plan, now_s, is_its_turn=is_its_turn)
 
 
 def _before(spec: Object, name: str) -> Iterator[str]:
@@ -86,6 +116,7 @@ def kill(
     known_s = state.kill_deadlines_s.get(record.id)
     if known_s is None:
         plan.actions.append(Report("Normal", "Killing", message or f"Stopping container {record.name}", record.name))
+    # A deadline that moves by less would only repeat the signal.
     if known_s is None or deadline_s < known_s - GRACE_OF_POD_MIN_S / 2:
         known_s = state.kill_deadlines_s[record.id] = deadline_s
     left_s = known_s - now_s

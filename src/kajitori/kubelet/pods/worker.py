@@ -19,7 +19,7 @@ node agent can adopt the pod.
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -29,10 +29,10 @@ from kajitori.api.times import parse_timestamp
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Timer, wake_later
 from kajitori.kubelet.pods.action_runner import ActionFailed, PodActions
-from kajitori.kubelet.pods.actions import Action, Report
+from kajitori.kubelet.pods.actions import Action, RefreshVolume, Report, StartContainer
 from kajitori.kubelet.pods.container_status import container_id
 from kajitori.kubelet.pods.context import NodeContext
-from kajitori.kubelet.pods.lifecycle import decide, is_ending
+from kajitori.kubelet.pods.lifecycle import decide, is_ending, needs_volumes
 from kajitori.kubelet.pods.log_links import link_log
 from kajitori.kubelet.pods.state import (
     PodEnd,
@@ -51,12 +51,13 @@ from kajitori.kubelet.probes.prober import FIELDS, ProbeKind, Prober, Target
 from kajitori.kubelet.probes.throttle import Throttle
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, RuntimeFailure
-from kajitori.kubelet.volumes.content import Downward
 from kajitori.kubelet.volumes.pod_volumes import MountedVolume
 
 logger = logging.getLogger(__name__)
 
 RETRY = Backoff(initial_s=1.0, max_s=30.0)
+REFRESH_RETRY = Backoff(initial_s=1.0, max_s=120.0)
+"""Nothing waits for a refresh, and its cause, such as a deleted ConfigMap, may last as long as the pod."""
 OBSERVE_BACKOFF = Backoff(initial_s=1.0, max_s=30.0)
 """Used while listing the pod's sandboxes or containers fails."""
 MISSING_BACKOFF, MISSING_CHECKS_MAX = Backoff(initial_s=0.5, max_s=8.0), 5
@@ -75,15 +76,18 @@ class PodWorker:
         self._status = StatusWriter(context.client, context.clock, pod.get("status") or {})
         self._wakeup = asyncio.Event()
         self._must_observe = True
-        self._refresh = False
         self._timer: Timer | None = None
-        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._tasks: dict[Action, asyncio.Task[None]] = {}
         self._probers: dict[str, asyncio.Task[None]] = {}
         self._failures: dict[str, int] = {}
+        """Consecutive failures, by the key of the action."""
         self._pace = Throttle()
         self._messages: dict[str, str] = {}
+        """Termination messages, by container id."""
         self._ended: dict[str, int] = {}
+        """How many times the runtime still listed something as alive after it had announced its end, by its id."""
         self._linked: set[str] = set()
+        """Ids of the containers whose log has its link for collectors."""
         self._missing_counts: dict[str, int] = {}
         """How many times in a row the runtime did not list something that ran, by its id."""
         self._actions_finished = 0
@@ -101,7 +105,7 @@ class PodWorker:
         old = self.state.pod
         self.state.pod = pod
         if labels_of(old) != labels_of(pod) or annotations_of(old) != annotations_of(pod):
-            self._refresh = True
+            self._outdate_volumes()
         if old["spec"] != pod["spec"]:
             # The cause of a failure, such as an image that does not exist, may have been corrected.
             self.state.retry_at_s.clear()
@@ -145,8 +149,16 @@ class PodWorker:
 
     def objects_changed(self) -> None:
         """Note that an object from which the pod's volumes are made has changed."""
-        self._refresh = True
+        self._outdate_volumes()
         self.state.retry_at_s.clear()
+        self._wakeup.set()
+
+    def _outdate_volumes(self) -> None:
+        self.state.stale_volumes |= {volume["name"] for volume in self.state.spec.get("volumes") or ()}
+
+    def reclaim(self) -> None:
+        """Remove the containers and logs of this finished pod, because the node is short of disk space."""
+        self.state.is_reclaimed = True
         self._wakeup.set()
 
     def stop(self, end: PodEnd) -> None:
@@ -236,45 +248,44 @@ class PodWorker:
 
     async def _step(self) -> None:
         if self._must_observe:
-            self._must_observe, done = False, self._actions_finished
-            seen = await self._observe()
-            if not seen or done != self._actions_finished:
-                # The list failed, or may predate the result of an action that has just finished.
+            self._must_observe = False
+            finished_before = self._actions_finished
+            if not await self._observe():
                 self._must_observe = True
-                if seen:
-                    self._wakeup.set()
                 return
-        if self._refresh and self.state.volumes_mounted and "refresh" not in self.state.busy:
-            self._refresh = False
-            self._launch("refresh", self._refresh_volumes())
-        if self.state.is_leaving:
-            self._abandon_starts()
+            if self._actions_finished != finished_before:
+                # The list may predate the result of that action, which would then be planned a second time.
+                self.runtime_changed()
+                return
         self._count_suspended_time()
+        self._outdate_tokens()
         plan = decide(self.state, self._context.clock.monotonic())
+        self._cancel_needless_actions()
         for action in plan.actions:
             if isinstance(action, Report):
                 self.record_event(action.type, action.reason, action.message, action.container)
             else:
-                self._act(action)
+                self._launch(action)
         if not plan.holds_status:
             self._report()
         self._wake_at(plan.wake_at_s)
 
+    def _outdate_tokens(self) -> None:
+        """Mark the volumes as stale whose token is due. Their refresh sets the next time."""
+        for name, due_s in list(self.state.rotations_s.items()):
+            if due_s <= self._context.clock.now():
+                del self.state.rotations_s[name]
+                self.state.stale_volumes.add(name)
+
     def _wake_at(self, at_s: float | None) -> None:
+        """Set the timer to the plan's moment, or to the next rotation of a token if that is earlier."""
         clock = self._context.clock
-        rotation_s = self._context.contents.next_rotation_s(self.state.uid) if self.state.volumes_mounted else None
-        # Tokens expire by wall time; every other delay is measured on the monotonic clock.
-        delays = [None if at_s is None else at_s - clock.monotonic(), rotation_s and rotation_s - clock.now()]
+        delays_s = [due_s - clock.now() for due_s in self.state.rotations_s.values()]
+        if at_s is not None:
+            delays_s.append(at_s - clock.monotonic())
         if self._timer is not None:
             self._timer.cancel()
-            self._timer = None
-        if due := [delay_s for delay_s in delays if delay_s is not None]:
-
-            def wake() -> None:
-                self._refresh = self._refresh or (rotation_s is not None and rotation_s <= clock.now())
-                self._wakeup.set()
-
-            self._timer = wake_later(clock, max(0.0, min(due)), wake)
+        self._timer = wake_later(clock, max(0.0, min(delays_s)), self._wakeup.set) if delays_s else None
 
     async def _observe(self) -> bool:
         """Read the runtime's records. Returns whether that succeeded; if not, it is tried again later."""
@@ -383,44 +394,49 @@ class PodWorker:
 
     # --- actions
 
-    def _act(self, action: Action) -> None:
-        self._launch(action.key, self._actions.perform(action, self._status.drained))
+    def _launch(self, action: Action) -> None:
+        self.state.busy.add(action.key)
+        task = asyncio.get_running_loop().create_task(
+            self._perform(action), name=f"{self.state.full_name}: {action.key}"
+        )
+        # A callback also runs for a task that is cancelled before its first step, which a `finally` in it would not.
+        task.add_done_callback(lambda _: self._action_ended(action))
+        self._tasks[action] = task
 
-    def _launch(self, key: str, work: Awaitable[None]) -> None:
-        self.state.busy.add(key)
+    async def _perform(self, action: Action) -> None:
+        """Run an action, and note when it may be repeated."""
+        key, clock = action.key, self._context.clock
+        is_refresh = isinstance(action, RefreshVolume)
+        try:
+            await self._actions.perform(action, self._status.drained)
+            self._failures.pop(key, None)
+            # A volume is refreshed as often as its object changes. Any other action that recurs has had no effect.
+            delay_s = 0.0 if is_refresh else self._pace.rest_s(key, clock.monotonic())
+        except ActionFailed as failed:
+            self._failures[key] = self._failures.get(key, 0) + 1
+            backoff = REFRESH_RETRY if is_refresh else RETRY
+            delay_s = backoff.delay_s(self._failures[key]) if failed.retry_s is None else failed.retry_s
+        except Exception:
+            logger.exception("pod %s: %s failed", self.state.full_name, key)
+            delay_s = RETRY.max_s
+        self.state.retry_at_s[key] = clock.monotonic() + delay_s
 
-        async def run() -> None:
-            try:
-                await work
-                self._failures.pop(key, None)
-                now_s = self._context.clock.monotonic()
-                self.state.retry_at_s[key] = now_s + self._pace.rest_s(key, now_s)
-            except ActionFailed as failed:
-                count = self._failures[key] = self._failures.get(key, 0) + 1
-                delay_s = RETRY.delay_s(count) if failed.retry_s is None else failed.retry_s
-                self.state.retry_at_s[key] = self._context.clock.monotonic() + delay_s
-            except Exception:
-                logger.exception("pod %s: %s failed", self.state.full_name, key)
-                self.state.retry_at_s[key] = self._context.clock.monotonic() + RETRY.max_s
-            finally:
-                self.state.busy.discard(key)
-                self._tasks.pop(key, None)
-                self._actions_finished += 1
-                self.runtime_changed()
+    def _action_ended(self, action: Action) -> None:
+        self.state.busy.discard(action.key)
+        del self._tasks[action]
+        self._actions_finished += 1
+        self.runtime_changed()
 
-        task = asyncio.get_running_loop().create_task(run(), name=f"{self.state.full_name}: {key}")
-        self._tasks[key] = task
-
-    def _abandon_starts(self) -> None:
-        """Cancel the start of containers: a terminating pod does not wait for an image or a device plugin. If such a
-        start has already made a container, the runtime lists it."""
-        for key, task in self._tasks.items():
-            if (key.startswith("container ") or task is self._actions.allocating) and not task.cancelling():
+    def _cancel_needless_actions(self) -> None:
+        """Cancel what an ending pod must not wait for: an image, a device plugin, or the content of a volume. If a
+        cancelled start has already made a container, the runtime lists it."""
+        if not is_ending(self.state):
+            return
+        for action, task in self._tasks.items():
+            is_start = isinstance(action, StartContainer) or task is self._actions.allocating
+            is_unused_refresh = isinstance(action, RefreshVolume) and not needs_volumes(self.state)
+            if (is_start or is_unused_refresh) and not task.cancelling():
                 task.cancel()
-
-    async def _refresh_volumes(self) -> None:
-        starter = self._actions.starter
-        await self._actions.refresh_volumes(Downward(starter.field, starter.resource))
 
     # --- probes
 

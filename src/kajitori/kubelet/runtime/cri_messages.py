@@ -281,4 +281,5 @@ def container_usage(stats: pb.ContainerStats) -> ContainerUsage:
         memory_major_page_faults=stats.memory.major_page_faults.value,
         disk_used_bytes=stats.writable_layer.used_bytes.value,
         disk_inodes_used=stats.writable_layer.inodes_used.value,
+        disk_measured_s=stats.writable_layer.timestamp / NANOSECONDS,
     )

@@ -292,6 +292,9 @@ class ContainerUsage:
     memory_major_page_faults: int = 0
     disk_used_bytes: int = 0
     disk_inodes_used: int = 0
+    disk_measured_s: float | None = None
+    """When the runtime measured the writable layer, which containerd does every 10 s. 0 before the first time, and None
+    if the values are always current."""
 
 
 @dataclass(frozen=True, slots=True)

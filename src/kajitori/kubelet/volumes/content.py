@@ -1,10 +1,14 @@
 """Collects the payload of a volume whose files come from the API."""
 
+import logging
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import CONFIG_MAP, SECRET
-from kajitori.api.meta import Object, namespace_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.client.interface import Disconnected
+from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.object_source import ObjectSource, Token
 from kajitori.kubelet.volumes.payload import (
@@ -20,10 +24,15 @@ from kajitori.kubelet.volumes.payload import (
 from kajitori.kubelet.volumes.pod_certificates import PodCertificates
 from kajitori.kubelet.volumes.trust_bundles import TrustBundles
 
+logger = logging.getLogger(__name__)
+
 TOKEN_LIFETIME_DEFAULT_S = 3600
 ROTATE_AT = 0.8
 """The share of a token's life after which it is replaced, but at the latest after a day."""
 ROTATE_AGE_MAX_S = 24 * 3600.0
+ROTATE_AGE_MIN_S = 10.0
+"""On a node whose clock is ahead, a new token looks expired, and would be replaced again and again."""
+ROTATION_RETRY = Backoff(initial_s=1.0, max_s=120.0)
 _DATA = {
     "configMap": (CONFIG_MAP, config_map_data, "configmap references non-existent config key"),
     "secret": (SECRET, secret_data, "references non-existent secret key"),
@@ -40,9 +49,17 @@ class Downward:
     resource: Callable[[Object], str]
 
 
+@dataclass(slots=True)
+class _CachedToken:
+    token: Token
+    due_s: float
+    """When to request the next one."""
+    failures: int = 0
+
+
 def rotation_due_s(token: Token) -> float:
     lifetime_s = token.expires_s - token.issued_s
-    return token.issued_s + min(lifetime_s * ROTATE_AT, ROTATE_AGE_MAX_S)
+    return token.issued_s + max(ROTATE_AGE_MIN_S, min(lifetime_s * ROTATE_AT, ROTATE_AGE_MAX_S))
 
 
 class Contents:
@@ -57,7 +74,8 @@ class Contents:
         self._bundles, self._certificates = bundles, certificates
         self._source = source
         self._clock = clock
-        self._tokens: dict[tuple[str, str, int], Token] = {}
+        self._tokens: dict[tuple[str, str, int], _CachedToken] = {}
+        """Tokens by the pod's uid, the audience and the lifetime."""
 
     def forget(self, pod_uid: str) -> None:
         for key in [key for key in self._tokens if key[0] == pod_uid]:
@@ -66,9 +84,12 @@ class Contents:
             if holder is not None:
                 holder.forget(pod_uid)
 
-    def next_rotation_s(self, pod_uid: str) -> float | None:
-        due = [rotation_due_s(token) for key, token in self._tokens.items() if key[0] == pod_uid]
-        return min(due) if due else None
+    def next_rotation_s(self, pod_uid: str, volume: Object) -> float | None:
+        """When the first of a volume's tokens is to be replaced, since the epoch; None if it has none."""
+        parts = (volume.get("projected") or {}).get("sources") or ()
+        sources = [part["serviceAccountToken"] for part in parts if part.get("serviceAccountToken") is not None]
+        keys = [(pod_uid, *_audience_and_lifetime(source)) for source in sources]
+        return min((self._tokens[key].due_s for key in keys if key in self._tokens), default=None)
 
     async def payload(self, pod: Object, volume: Object, downward: Downward) -> Payload:
         """Raises MissingPart or StatusError."""
@@ -114,17 +135,31 @@ class Contents:
         return files
 
     async def token(self, pod: Object, audience: str, lifetime_s: int) -> Token:
-        """A cached token, replaced when it is due. Raises StatusError or Disconnected."""
+        """A cached token, replaced when it is due. If that fails, the old one serves until it expires, and only this
+        token is requested again, with back-off. Raises StatusError or Disconnected."""
         key = (uid_of(pod), audience, lifetime_s)
-        token = self._tokens.get(key)
-        if token is None or rotation_due_s(token) <= self._clock.now():
-            token = self._tokens[key] = await self._source.token(pod, audience, lifetime_s)
+        cached = self._tokens.get(key)
+        if cached is not None and self._clock.now() < min(cached.due_s, cached.token.expires_s):
+            return cached.token
+        try:
+            token = await self._source.token(pod, audience, lifetime_s)
+        except (StatusError, Disconnected) as error:
+            if cached is None or cached.token.expires_s <= self._clock.now():
+                raise
+            logger.warning("cannot replace a token of pod %s/%s yet: %s", namespace_of(pod), name_of(pod), error)
+            cached.failures += 1
+            cached.due_s = self._clock.now() + ROTATION_RETRY.delay_s(cached.failures)
+            return cached.token
+        self._tokens[key] = _CachedToken(token, rotation_due_s(token))
         return token
 
     async def _token_file(self, pod: Object, source: Object, mode: int) -> File:
-        lifetime_s = int(source.get("expirationSeconds") or TOKEN_LIFETIME_DEFAULT_S)
-        token = await self.token(pod, source.get("audience") or "", lifetime_s)
+        token = await self.token(pod, *_audience_and_lifetime(source))
         return _private_file(pod, token.text.encode(), mode)
+
+
+def _audience_and_lifetime(source: Object) -> tuple[str, int]:
+    return source.get("audience") or "", int(source.get("expirationSeconds") or TOKEN_LIFETIME_DEFAULT_S)
 
 
 def _private_file(pod: Object, content: bytes, mode: int) -> File:

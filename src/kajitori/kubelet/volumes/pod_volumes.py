@@ -18,6 +18,7 @@ from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.node_files import NodeFiles
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.volumes import in_tree
+from kajitori.kubelet.volumes.atomic_writer import DATA
 from kajitori.kubelet.volumes.content import Contents, Downward
 from kajitori.kubelet.volumes.host_mounts import reject_if_rootless
 from kajitori.kubelet.volumes.host_path import WrongHostPath
@@ -66,7 +67,7 @@ class MountedVolume:
 
 
 class PodVolumes:
-    """The volumes of one pod. Once `set_up` has returned, `mounted` has each volume that a container uses."""
+    """The volumes of one pod. Calls for different volumes may overlap, but none may overlap `tear_down`."""
 
     def __init__(
         self,
@@ -93,7 +94,6 @@ class PodVolumes:
         }
         self.mounted: dict[str, MountedVolume] = {}
         """The volumes that are set up, by their names in the pod."""
-        self._lock = asyncio.Lock()
 
     @property
     def paths(self) -> dict[str, Path]:
@@ -135,15 +135,24 @@ class PodVolumes:
         finally:
             os.close(found)
 
-    async def set_up(self, pod: Object, downward: Downward) -> None:
-        """Raises VolumeProblem for the first volume that cannot be set up. May be called again. Volumes that no
-        container uses are left out, so they cannot fail."""
-        async with self._lock:
-            used = set().union(*used_volumes(pod))
-            for volume in pod["spec"].get("volumes") or ():
-                if volume["name"] in used:
-                    with _as_problem(volume["name"]):
-                        await self._set_up_one(*await self._resolve(pod, volume, downward))
+    async def set_up(self, pod: Object, name: str, downward: Downward) -> None:
+        """Set up the pod's volume with this name. Raises VolumeProblem, and may be called again."""
+        with _as_problem(name):
+            await self._set_up_one(*await self._resolve(pod, volume_named(pod, name), downward))
+
+    async def adopt(self, pod: Object, name: str, downward: Downward) -> bool:
+        """Take over a volume with the content that an earlier kubelet has written, without any request. Returns whether
+        there was such content. Raises VolumeProblem."""
+        volume = volume_named(pod, name)
+        if in_tree.CONTENT_PLUGINS.keys().isdisjoint(volume):
+            return False
+        with _as_problem(name):
+            plugin, use = await self._resolve(pod, volume, downward)
+            path = use.directory(plugin.name)
+            if not (path / DATA).exists():
+                return False
+        self.mounted[name] = MountedVolume(plugin, use, Placement(path))
+        return True
 
     async def _resolve(self, pod: Object, volume: Object, downward: Downward) -> tuple[VolumePlugin, VolumeUse]:
         persistent = None
@@ -194,34 +203,31 @@ class PodVolumes:
         group, on_mismatch_only = use.fs_group, policy == "OnRootMismatch"
         await in_own_thread(lambda: own_by_group(path, group, on_mismatch_only=on_mismatch_only))
 
-    async def refresh(self, pod: Object, downward: Downward) -> None:
-        """Update the content of all volumes. One that fails stays as it was; the first VolumeProblem is raised last."""
-        problems = []
-        async with self._lock:
-            for name, each in self.mounted.items():
-                try:
-                    with _as_problem(name):
-                        await each.plugin.refresh(replace(each.use, pod=pod, downward=downward), each.path)
-                except VolumeProblem as problem:
-                    problems.append(problem)
-        if problems:
-            raise problems[0]
+    async def refresh(self, pod: Object, name: str, downward: Downward) -> None:
+        """Update the content of a volume that is set up. Raises VolumeProblem, and then it stays as it was."""
+        mounted = self.mounted[name]
+        with _as_problem(name):
+            await mounted.plugin.refresh(replace(mounted.use, pod=pod, downward=downward), mounted.path)
 
     async def tear_down(self, pod: Object) -> None:
         """Unmount and delete the volumes that belong to the pod alone; claims and host paths stay.
 
         Raises VolumeProblem or OSError when something stays mounted. Then nothing is deleted.
         """
-        async with self._lock:
-            self.mounted.clear()
-            # A driver must not release a volume while parts of it are still bind-mounted.
-            if (self._directory / SUB_PATHS).exists():
-                await asyncio.to_thread(unmount_under, self._directory / SUB_PATHS)
-            for plugin in self._plugins.values():
-                await plugin.tear_down(uid_of(pod))
-            await asyncio.to_thread(unmount_under, self._directory)
-            for name in ("volumes", SUB_PATHS):
-                await asyncio.to_thread(remove_tree, self._directory / name)
+        self.mounted.clear()
+        # A driver must not release a volume while parts of it are still bind-mounted.
+        if (self._directory / SUB_PATHS).exists():
+            await asyncio.to_thread(unmount_under, self._directory / SUB_PATHS)
+        for plugin in self._plugins.values():
+            await plugin.tear_down(uid_of(pod))
+        await asyncio.to_thread(unmount_under, self._directory)
+        for name in ("volumes", SUB_PATHS):
+            await asyncio.to_thread(remove_tree, self._directory / name)
+
+
+def volume_named(pod: Object, name: str) -> Object:
+    volumes: list[Object] = pod["spec"]["volumes"]
+    return next(volume for volume in volumes if volume["name"] == name)
 
 
 @contextmanager

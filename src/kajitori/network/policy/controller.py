@@ -100,14 +100,14 @@ class PolicyController:
             task.cancel()
 
     async def admit(self, pod: Object, ips: Sequence[str]) -> str:
-        """Put the policies in force for a pod of this node before one of its containers starts. Returns the reason why
-        the container must not start, or ""."""
+        """Put the policies in force for a pod of this node before the first container of a sandbox starts. Returns the
+        reason why the container must not start, or ""."""
         if pod["spec"].get("hostNetwork"):
             return ""
         if not self._policies.has_synced and is_static(pod):
             return ""  # the API server itself may depend on a static pod
         try:
-            await within(self._clock, START_TIMEOUT_S, self._up_to_date(namespace_of(pod)))
+            await within(self._clock, START_TIMEOUT_S, self._up_to_date(pod))
         except TimeoutError:
             return "the NetworkPolicies of its namespace are not synced yet"
         if not self._policies.list():
@@ -120,12 +120,14 @@ class PolicyController:
                 return f"its NetworkPolicies are not enforced yet: {', '.join(selecting)}"
         return ""
 
-    async def _up_to_date(self, namespace: str) -> None:
-        """Return when every policy of the namespace is known here: one that was made together with the pod may come
-        later than the pod."""
+    async def _up_to_date(self, pod: Object) -> None:
+        """Return when every policy of the pod's namespace is known here: one that was made together with the pod may
+        come later than the pod."""
         await self._policies.synced()
+        if _has_run(pod):
+            return  # it has waited for those, and a lost sandbox must be replaced even while the API server hangs
         try:
-            policies = (await self._client.list(NETWORK_POLICY, namespace)).items
+            policies = (await self._client.list(NETWORK_POLICY, namespace_of(pod))).items
         except (StatusError, Disconnected):
             return  # without an API server there is nothing newer
         while not all(map(self._is_known, policies)):
@@ -148,6 +150,12 @@ class PolicyController:
             for policy in self._policies.list(namespace_of(pod))
             if not (chosen := _selector(policy)) or chosen.matches(labels_of(pod))
         ]
+
+
+def _has_run(pod: Object) -> bool:
+    status = pod.get("status") or {}
+    containers = (*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ()))
+    return any(container.get("containerID") for container in containers)
 
 
 def _revision(policy: Object) -> int:
