@@ -1,6 +1,7 @@
 """The choice of a machine's address, and of its virtual IP."""
 
 import signal
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,10 +14,10 @@ from kajitori.cluster.certificates.address_change import at_present_address, upd
 from kajitori.cluster.datadir import addresses
 from kajitori.cluster.datadir.known_servers import write_servers
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.node_ip import choose_address, on_own_network, reached_at
+from kajitori.cluster.datadir.node_ip import choose_address, on_own_network, reached_at, with_chosen_address
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.etcd.member import member_address, remember_members
-from kajitori.cluster.virtual_ip import keepalived
+from kajitori.cluster.virtual_ip import arp, keepalived
 from kajitori.kit.errors import CommandError
 from tests.support.cluster.interfaces import give_addresses
 from tests.support.doubles import stub
@@ -101,6 +102,70 @@ def test_an_unusable_virtual_ip_is_rejected(tmp_path: Path, own: str, virtual: s
         check_new_virtual_ip(Layout(tmp_path), before, replace(before, virtual_ip=virtual))
 
 
+@pytest.mark.parametrize(
+    ("owners", "problem"),
+    [
+        ({"192.0.2.100": set(), "192.0.2.1": {"server"}}, None),
+        ({"192.0.2.100": {"server"}, "192.0.2.1": {"server"}}, None),
+        ({"192.0.2.100": {"printer"}, "192.0.2.1": {"server"}}, "MAC address printer"),
+        ({"192.0.2.100": {"printer", "server"}, "192.0.2.1": {"server"}}, "MAC address printer"),
+        ({"192.0.2.100": {"printer"}, "192.0.2.1": set()}, "MAC address printer"),
+        (PermissionError(1, "not permitted"), "cannot check on eth1"),
+    ],
+)
+def test_only_another_server_may_respond_for_a_new_virtual_ip(tmp_path, monkeypatch, owners, problem):
+    write_servers(Layout(tmp_path).servers, (NEAR, f"{PRIVATE}:6443"))
+    asked = stub(monkeypatch, arp, "find_owners", effect=[owners])
+    before = ClusterRecord(first_server_ip=PRIVATE)
+    with pytest.raises(CommandError, match=problem) if problem else nullcontext():
+        check_new_virtual_ip(Layout(tmp_path), before, replace(before, virtual_ip="192.0.2.100"))
+    asked.assert_called_once_with("eth1", ["192.0.2.100", "192.0.2.1"])
+
+
+def place(record):
+    return record.address, record.interface, record.left_interface
+
+
+@pytest.mark.parametrize("role", [{}, {"joined_as": "two"}, {"joined_as": "two", "control_plane": False}])
+def test_a_machine_leaves_its_interface_only_for_one_that_reaches_a_server_and_returns(tmp_path, monkeypatch, role):
+    layout, reaching = Layout(tmp_path), set()
+    write_servers(layout.servers, (NEAR,))
+    monkeypatch.setattr(addresses, "connects", lambda source, server: server == NEAR and source in reaching)
+    record = at_present_address(layout, ClusterRecord(**role).with_address(PRIVATE))
+    assert place(record) == (PRIVATE, "eth1", "")
+
+    give_addresses(monkeypatch, UPLINK)
+    stub(monkeypatch, addresses, "source_towards", UPLINK)
+    with pytest.raises(CommandError, match=f"{PRIVATE} on eth1, and stays there.*--node-ip eth0"):
+        at_present_address(layout, record)
+    assert place(at_present_address(layout, replace(record, node_ip="eth0"))) == (UPLINK, "eth0", "")
+    reaching.add(UPLINK)
+    away = at_present_address(layout, record)
+    assert place(away) == (UPLINK, "eth0", "eth1")
+
+    give_addresses(monkeypatch, UPLINK, eth1=PRIVATE)
+    assert place(at_present_address(layout, away)) == place(away), "no server responds there yet"
+    reaching.add(PRIVATE)
+    assert place(at_present_address(layout, away)) == (PRIVATE, "eth1", "")
+
+
+@pytest.mark.parametrize(
+    ("interfaces", "expected"),
+    [({"eth1": "192.0.2.8"}, ("192.0.2.8", "eth1", "")), ({"eth1": VPN, "br0": PRIVATE}, (PRIVATE, "br0", ""))],
+)
+def test_a_renumbered_or_renamed_interface_needs_no_server(monkeypatch, interfaces, expected):
+    give_addresses(monkeypatch, UPLINK, **interfaces)
+    stub(monkeypatch, addresses, "connects", False)
+    record = ClusterRecord(first_server_ip=PRIVATE, interface="eth1")
+    assert place(with_chosen_address(record, (), (NEAR,))) == expected
+
+
+def test_a_server_does_not_leave_the_network_of_its_virtual_ip(monkeypatch):
+    give_addresses(monkeypatch, UPLINK)
+    with pytest.raises(CommandError, match="the virtual IP needs that network"):
+        with_chosen_address(ClusterRecord(first_server_ip=PRIVATE, interface="eth1", virtual_ip="192.0.2.100"))
+
+
 def test_join_names_nat_and_duplicate_addresses() -> None:
     reject_wrong_address(WORKER, {"seen": VPN, "nodes": ["worker"]})
     with pytest.raises(CommandError, match="behind NAT"):
@@ -119,7 +184,7 @@ def test_the_second_address_changes_only_when_the_machine_has_lost_it(tmp_path, 
 
 
 def test_a_worker_without_a_route_to_a_server_does_not_start(tmp_path, monkeypatch):
-    stub(monkeypatch, address_change, "choose_address", "")
+    stub(monkeypatch, address_change, "with_chosen_address", WORKER.with_address(""))
     with pytest.raises(CommandError, match="no route to any server"):
         at_present_address(Layout(tmp_path), WORKER, NEAR)
 

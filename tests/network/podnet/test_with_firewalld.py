@@ -32,3 +32,10 @@ async def test_firewallds_table_is_edited_only_if_its_command_fails(monkeypatch,
 
 def test_a_virtual_ip_opens_only_the_group_of_vrrp():
     assert wanted("input", ClusterNetwork(has_virtual_ip=True))[3:] == [("-d", "224.0.0.18/32")]
+
+
+@pytest.mark.parametrize("has_virtual_ip", [True, False])
+def test_unicast_vrrp_is_open_to_the_machines_only_with_a_virtual_ip(has_virtual_ip):
+    listed = firewall.find_inserted("-A INPUT -s 192.0.2.2/32 -p vrrp -m comment --comment kajitori -j ACCEPT")
+    rules = wanted("input", ClusterNetwork(has_virtual_ip=has_virtual_ip), ["192.0.2.2"])
+    assert (firewall.rule_of(listed[0]) in rules) == has_virtual_ip

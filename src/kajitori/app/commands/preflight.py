@@ -5,7 +5,7 @@ from pathlib import Path
 
 from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.app.settings.features import checked_features
-from kajitori.app.settings.machine_addresses import check_new_virtual_ip
+from kajitori.app.settings.machine_addresses import check_new_virtual_ip, warn_of_other_servers
 from kajitori.app.settings.node_options import check_node_options
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
 from kajitori.app.wiring.ports import claims, reject_taken_ports
@@ -163,13 +163,14 @@ def check_host(layout: Layout, record: ClusterRecord) -> None:
 
 
 def check_servers(layout: Layout, record: ClusterRecord) -> None:
-    """Check the version skew to the cluster's servers, and warn of clock skew."""
+    """Check the version skew to the cluster's servers, and warn of clock skew and of options that they need too."""
     if not record.has_switch:
         return
     from kajitori.app.wiring.version_skew import reject_skew
     from kajitori.cluster.host.clock_skew import skewed_clocks
 
     reject_skew(layout, record)
+    warn_of_other_servers(layout, stored_record(layout) or ClusterRecord(), record)
     for server, skew in asyncio.run(skewed_clocks(layout, SystemClock())).items():
         warn(f"server {server}: its {skew}")
 

@@ -5,6 +5,7 @@ import os
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 from kajitori.client.servers import host_and_port, is_address
@@ -55,6 +56,8 @@ def _stopped_server(layout: Layout, other: str = "") -> Iterator[ClusterRecord]:
         raise CommandError(f"{layout.root} is not a server with embedded etcd, so there is nothing to repair")
     held = lock_data_dir(layout)
     try:
+        if not other:  # without a quorum, no server could confirm a new interface
+            record = replace(record, interface="")
         record = at_present_address(layout, record, with_port(other, record.port) if other else "")
         write_record(layout, record)
         prepare(layout, record, time.time())

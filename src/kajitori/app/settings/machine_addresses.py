@@ -1,8 +1,5 @@
 """Checks --node-ip and --virtual-ip. Functions raise CommandError."""
 
-import socket
-from contextlib import suppress
-
 from kajitori.client.servers import host_and_port
 from kajitori.cluster.datadir.addresses import outside_addresses
 from kajitori.cluster.datadir.known_servers import read_servers
@@ -10,11 +7,10 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_ip import on_own_network
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.sandbox import this_sandbox
-from kajitori.cluster.etcd.member import known_members
+from kajitori.cluster.etcd.member import known_members, other_servers
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
-
-RESPONSE_LIMIT_S = 1.0
+from kajitori.network.family import IPV4
 
 
 def reject_unreachable_cluster(record: ClusterRecord) -> None:
@@ -36,24 +32,28 @@ def reject_isolating_move(layout: Layout, before: ClusterRecord, record: Cluster
 
 
 def check_new_virtual_ip(layout: Layout, before: ClusterRecord, record: ClusterRecord) -> None:
+    """Asks the network who has the address. Only another server of this cluster may, as its holder."""
     if not record.virtual_ip or record.virtual_ip == before.virtual_ip:
         return
-    from kajitori.cluster.virtual_ip.keepalived import find_interface
+    from kajitori.cluster.virtual_ip import arp, keepalived
 
-    find_interface(record)
+    interface = keepalived.find_interface(record)
     own = {before.address, *outside_addresses()}
-    others = {host_and_port(server)[0] for server in (*read_servers(layout.servers), *known_members(layout)[1:])} - own
-    # Another server may hold it already.
-    if record.virtual_ip in own | others or (not others and _responds(record.virtual_ip, record.port)):
-        raise CommandError(f"--virtual-ip {record.virtual_ip}: a machine has this address: choose an unused one")
-    if others:
-        warn(f"every server needs this option: run `kajitori restart --virtual-ip {record.virtual_ip}` on each")
-
-
-def _responds(address: str, port: int) -> bool:
+    servers = {host_and_port(server)[0] for server in other_servers(layout, before)} - own
+    taken = f"--virtual-ip {record.virtual_ip}: a machine has this address"
+    if record.virtual_ip in own | servers:
+        raise CommandError(f"{taken}: choose an unused one")
     try:
-        with suppress(ConnectionRefusedError):
-            socket.create_connection((address, port), RESPONSE_LIMIT_S).close()
-    except OSError:
-        return False
-    return True
+        owners = arp.find_owners(interface, [record.virtual_ip, *filter(IPV4.is_address, servers)])
+    except OSError as error:
+        raise CommandError(
+            f"--virtual-ip {record.virtual_ip}: cannot check on {interface} whether the address is unused "
+            f"({error.strerror}): run this as root, while that interface is up"
+        ) from error
+    if strangers := owners.pop(record.virtual_ip).difference(*owners.values()):
+        raise CommandError(f"{taken} (MAC address {', '.join(sorted(strangers))}): choose an unused one")
+
+
+def warn_of_other_servers(layout: Layout, before: ClusterRecord, record: ClusterRecord) -> None:
+    if record.virtual_ip not in ("", before.virtual_ip) and other_servers(layout, before):
+        warn(f"every server needs this option: run `kajitori restart --virtual-ip {record.virtual_ip}` on each")

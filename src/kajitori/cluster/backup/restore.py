@@ -24,7 +24,7 @@ from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
 from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp
-from kajitori.cluster.datadir.node_ip import choose_address
+from kajitori.cluster.datadir.node_ip import with_chosen_address
 from kajitori.cluster.datadir.options import Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, BrokenRecord, ClusterRecord, UnfinishedRestore, read_record
 from kajitori.cluster.datadir.restore_commit import MissingDraft, Move, commit, recover, remove_drafts
@@ -194,9 +194,10 @@ def _merged(saved: ClusterRecord, present: ClusterRecord | None) -> ClusterRecor
         record = replace(saved, **{name: getattr(present, name) for name in _OF_THE_MACHINE})
         if {saved.store, present.store} <= _OWN_STORES:
             record = replace(record, store=present.store)
+    record = replace(record, interface="", left_interface="")  # those of the backup may be another machine's
     with suppress(CommandError):  # `up` reports a --node-ip that does not fit this machine, and takes another
-        if record.address and (address := choose_address(record)):
-            record = record.with_address(address)
+        if record.address and (moved := with_chosen_address(record)).address:
+            record = moved
     return record
 
 

@@ -7,9 +7,9 @@ from kajitori.cluster.datadir import addresses
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import supervisor_of
-from kajitori.cluster.datadir.node_ip import choose_address
+from kajitori.cluster.datadir.node_ip import with_chosen_address
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
-from kajitori.cluster.etcd.member import known_members
+from kajitori.cluster.etcd.member import known_members, other_servers
 from kajitori.cluster.host.processes import RENEW_NOW, handles
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system import signals
@@ -18,18 +18,19 @@ from kajitori.kit.system import signals
 def at_present_address(layout: Layout, record: ClusterRecord, server: str = "") -> ClusterRecord:
     """`server` is HOST:PORT of one that this machine may not know yet."""
     servers = (server,) if server else read_servers(layout.servers)
+    asked = [server] if server else other_servers(layout, record)
     if not record.role.has_joined:
         if not record.address and record.runs_etcd:  # after an upgrade, etcd stays where its peers expect it
             with suppress(OSError):
                 record = record.with_address(layout.etcd.address.read_text())
-        return record.with_address(choose_address(record, servers))
+        return with_chosen_address(record, servers, asked)
     present = addresses.outside_addresses()
     if present and record.second_machine_ip not in present:
         record = replace(record, second_machine_ip=addresses.second_address(record))
     if not servers and not record.role.is_server:
         return record  # It has not finished joining, which `prepare` reports.
-    if address := choose_address(record, servers):
-        return record.with_address(address)
+    if (moved := with_chosen_address(record, servers, asked)).address:
+        return moved
     raise CommandError("this machine has no route to any server of its cluster: check its network, then start it again")
 
 
@@ -41,10 +42,12 @@ def follows_workers(layout: Layout, record: ClusterRecord) -> bool:
 def update_first_server(layout: Layout, towards_workers: str) -> str:
     """Returns the running first server's address. Also raises OSError."""
     record = require_record(layout)
-    wanted = record.with_address(towards_workers) if towards_workers and follows_workers(layout, record) else record
-    address = at_present_address(layout, wanted).address
-    if address and address != record.address:
-        write_record(layout, require_record(layout).with_address(address))
+    wanted = record
+    if towards_workers and follows_workers(layout, record):
+        wanted = record.with_address(towards_workers)
+    moved = at_present_address(layout, wanted)
+    if moved.address and moved.address != record.address:
+        write_record(layout, require_record(layout).with_address_of(moved))
         if (supervisor := supervisor_of(layout)) and handles(supervisor, RENEW_NOW):
             signals.send(supervisor, RENEW_NOW)
-    return address
+    return moved.address

@@ -53,7 +53,7 @@ def renew(layout: Layout, record: ClusterRecord, now_s: float) -> Renewal:
     if failure is None and moved != record:
         # Only now: the next attempt would not notice that the machine has moved. Others may have changed the rest.
         present = read_record(layout) or moved
-        present = replace(present.with_address(moved.address), second_machine_ip=moved.second_machine_ip)
+        present = replace(present.with_address_of(moved), second_machine_ip=moved.second_machine_ip)
         write_record(layout, present)
         if moved.role.has_joined:  # the first server's components follow the record
             restarting |= {"etcd", "apiserver", *moved.node_names}

@@ -11,6 +11,7 @@ from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.errors import CommandError
 from kajitori.network.family import IPV4, IPFamily, family_of
 
+CONNECT_LIMIT_S = 2.0
 _INSIDE = ("kajitori", "cni", "docker", "br-", "veth", "virbr", "flannel", "cali")
 """Beginnings of the names of links that lead to containers and virtual machines, not to other machines."""
 
@@ -92,6 +93,15 @@ def own_address(server: str, family: IPFamily = IPV4) -> str:
             return str(probe.getsockname()[0])
     except OSError as error:
         raise CommandError(f"this machine has no route to {server} ({error.strerror}): check its network") from error
+
+
+def connects(source: str, server: str) -> bool:
+    """Whether a TCP connection from this address of the machine to HOST:PORT is accepted."""
+    try:
+        socket.create_connection(address_of(server), CONNECT_LIMIT_S, (source, 0)).close()
+    except OSError:
+        return False
+    return True
 
 
 def source_towards(server: str, family: IPFamily) -> str:

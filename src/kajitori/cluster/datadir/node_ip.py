@@ -6,9 +6,13 @@ With --node-ip, only the addresses that match it count. The first of these that 
 2. the address from which it reaches a server;
 3. that of the default route;
 4. any other.
+
+A route does not prove that the other machines are behind it. So without --node-ip, a machine changes to another
+interface only if a server accepts a connection from there, and returns when its own interface has an address again.
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 from ipaddress import ip_address, ip_network
 
 from kajitori.cluster.datadir import addresses
@@ -55,6 +59,40 @@ def choose_address(record: ClusterRecord, servers: Sequence[str] = ()) -> str:
     usable = (each for each in allowed.values() if record.node_ip or each.is_outside or each.interface == interface)
     best = max(usable, key=lambda each: (each.ip == source, each.interface == interface), default=None)
     return best.ip if best else ""
+
+
+def with_chosen_address(record: ClusterRecord, servers: Sequence[str] = (), asked: Sequence[str] = ()) -> ClusterRecord:
+    """The record with the address that this machine is to use now, and its interface.
+
+    `servers` are those of `choose_address`. One of `asked`, also HOST:PORT, must accept a connection before the machine
+    changes its interface. Raises CommandError if none does, or if nothing matches --node-ip."""
+    interfaces = {each.ip: each.interface for each in _candidates(record)}
+    address = choose_address(record, servers)
+    if record.node_ip or not record.interface:
+        return replace(record.with_address(address), interface=interfaces.get(address, ""), left_interface="")
+    for ip, interface in interfaces.items():
+        if interface == record.left_interface and _is_usable(ip, asked):
+            return replace(record.with_address(ip), interface=interface, left_interface="")
+    # After a renumbering, no server may be at its known address, so a new address on the same interface needs no proof.
+    renumbered = [ip for ip, interface in interfaces.items() if interface == record.interface]
+    if record.address not in interfaces and renumbered and address not in renumbered:
+        address = renumbered[0]
+    interface = interfaces.get(address, record.interface)
+    if address == record.address or interface == record.interface:
+        return replace(record.with_address(address), interface=interface)
+    if record.virtual_ip or not _is_usable(address, asked):
+        reason = "the virtual IP needs that network" if record.virtual_ip else f"no server responds to {address}"
+        raise CommandError(
+            f"this machine cannot use its address {record.address} on {record.interface}, and stays there, because "
+            f"{reason}: restore that network, or select another with `kajitori up --node-ip {interface}`"
+        )
+    return replace(
+        record.with_address(address), interface=interface, left_interface=record.left_interface or record.interface
+    )
+
+
+def _is_usable(address: str, servers: Sequence[str]) -> bool:
+    return not servers or any(addresses.connects(address, server) for server in servers)
 
 
 def address_in_use(record: ClusterRecord) -> str:

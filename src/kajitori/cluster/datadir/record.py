@@ -100,6 +100,10 @@ class ClusterRecord(ClusterOptions):
     """The address of a joined machine, by which all others reach it."""
     first_server_ip: str = ""
     """The same on the first server, which earlier versions recognize by an empty `machine_ip`. Read `address`."""
+    interface: str = dataclasses.field(default="", compare=False)
+    """The interface on which the machine last had its address. It is no option, so it makes no records differ."""
+    left_interface: str = dataclasses.field(default="", compare=False)
+    """The interface that the machine left when that lost its address, and to which it returns."""
     second_machine_ip: str = ""
     """Its address of the cluster's second family, if there are both."""
     control_plane: bool = True
@@ -120,6 +124,11 @@ class ClusterRecord(ClusterOptions):
 
     def with_address(self, address: str) -> "ClusterRecord":
         return replace(self, machine_ip=address) if self.role.has_joined else replace(self, first_server_ip=address)
+
+    def with_address_of(self, other: "ClusterRecord") -> "ClusterRecord":
+        """This record with the address and the interfaces of the other."""
+        moved = self.with_address(other.address)
+        return replace(moved, interface=other.interface, left_interface=other.left_interface)
 
     @property
     def node_interface(self) -> str:

@@ -6,6 +6,8 @@ import shutil
 from collections.abc import Sequence
 from urllib.parse import urlencode
 
+from kajitori.client.servers import host_and_port, is_address
+from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_ip import address_in_use
 from kajitori.cluster.datadir.record import ClusterRecord
@@ -64,6 +66,13 @@ def known_members(layout: Layout) -> tuple[str, ...]:
     except (OSError, ValueError):
         others = []
     return own, *(member for member in others if isinstance(member, str) and member != own)
+
+
+def other_servers(layout: Layout, record: ClusterRecord) -> list[str]:
+    """HOST:PORT of the API servers and etcd members that this machine knows on other machines."""
+    own = (record.address, record.virtual_ip, LOOPBACK)
+    known = (*read_servers(layout.servers), *known_members(layout))
+    return [server for server in known if is_address(server) and host_and_port(server)[0] not in own]
 
 
 def store_url(layout: Layout) -> str:

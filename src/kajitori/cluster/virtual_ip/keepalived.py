@@ -1,15 +1,20 @@
 """The configuration of keepalived, which elects the holder of the virtual IP with VRRP (RFC 5798).
 
-Health raises a server's priority, but is no condition: without a quorum, some server still serves the Ingress. A server
-does not take the address from one with the same priority, so it does not move back after a failure.
+A server does not take the address from one with the same priority, so it does not move back after a failure.
+
+Each server takes part in two elections, and holds the address only if it wins both. The one by unicast works on a
+network that drops multicast. The one by multicast reaches the servers that this one does not know yet, and those of
+earlier releases, which have no other.
 """
 
+from collections.abc import Collection
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 
 from kajitori.cluster.datadir import addresses
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host.doctor import which
+from kajitori.kit.addresses import with_port
 from kajitori.kit.distribution import install_command
 from kajitori.kit.errors import CommandError
 from kajitori.network.family import IPV4
@@ -42,28 +47,53 @@ def find_interface(record: ClusterRecord) -> str:
     raise CommandError(f"--virtual-ip {record.virtual_ip}: {problem}")
 
 
-def health_score(*, serves_api: bool, serves_ingress: bool) -> int:
-    """keepalived adds this to the priority."""
-    return 100 * serves_api + 50 * serves_ingress
+def is_held_here(record: ClusterRecord) -> bool:
+    """Whether this machine has the virtual IP now. Packets to an address of its own have that as their source."""
+    if not record.virtual_ip:
+        return False
+    return addresses.source_towards(with_port(record.virtual_ip, record.port), IPV4) == record.virtual_ip
 
 
-def configuration(record: ClusterRecord, interface: str, score: Path) -> str:
-    """The holder repeats its ARP announcement, because the kernel of a frozen server still responds to ARP."""
-    return f"""\
+def configuration(record: ClusterRecord, interface: str, score: Path, peers: Collection[str]) -> str:
+    """The text of keepalived.conf. `peers` are the addresses of the other servers."""
+    router_id = ip_address(record.virtual_ip).packed[-1] or 255
+    text = _GLOBAL.format(score=score)
+    text += _election("kajitori", record, interface, router_id, f"mcast_src_ip {record.address}")
+    if peers:
+        listed = "".join(f"        {peer}\n" for peer in sorted(peers))
+        transport = f"unicast_src_ip {record.address}\n    unicast_peer {{\n{listed}    }}"
+        text += _election("unicast", record, interface, router_id % 255 + 1, transport) + _BOTH
+    return text
+
+
+_GLOBAL = """\
 global_defs {{
     vrrp_version 3
     vrrp_priority -10
-    vrrp_garp_master_refresh 2
     max_auto_priority -1
 }}
 track_file health {{
     file "{score}"
 }}
-vrrp_instance kajitori {{
+"""
+_BOTH = """\
+vrrp_sync_group both {
+    group {
+        kajitori
+        unicast
+    }
+    sync_group_tracking_weight
+}
+"""
+
+
+def _election(name: str, record: ClusterRecord, interface: str, router_id: int, transport: str) -> str:
+    return f"""\
+vrrp_instance {name} {{
     state BACKUP
     interface {interface}
-    mcast_src_ip {record.address}
-    virtual_router_id {ip_address(record.virtual_ip).packed[-1] or 255}
+    {transport}
+    virtual_router_id {router_id}
     priority 50
     advert_int {ADVERTISEMENT_S}
     virtual_ipaddress {{

@@ -26,7 +26,7 @@ from kajitori.network.podnet.firewalld import close_firewalld, is_firewalld, ope
 logger = logging.getLogger(__name__)
 
 COMMENT = "kajitori"
-VRRP_GROUP = "224.0.0.18/32"
+VRRP_GROUP, VRRP_PROTOCOL = "224.0.0.18/32", "112"
 
 Rule = tuple[str, ...]
 """The traffic to accept, as options of iptables in its own order: the side with its value, then the protocol."""
@@ -60,11 +60,18 @@ def wanted(
     for address in (f"{each}/{family.bits}" for family in families for each in sorted(family.of(machines))):
         found.append((outer, address, "-p", "tcp"))
         found.append((outer, address, "-p", "udp", "--dport", str(VXLAN_PORT)))
+        if network.has_virtual_ip and family_of(address) is IPV4:
+            found.append((outer, address, "-p", VRRP_PROTOCOL))
     return found
 
 
 _LINKS = {"-i": "iifname", "-o": "oifname"}
 _ADDRESSES = {"-s": "saddr", "-d": "daddr"}
+_PROTOCOLS = {
+    "tcp": " meta l4proto tcp",
+    "udp": f" udp dport {VXLAN_PORT}",
+    VRRP_PROTOCOL: f" meta l4proto {VRRP_PROTOCOL}",
+}
 
 
 def accept_rules(
@@ -74,7 +81,7 @@ def accept_rules(
     head = f"insert rule {chain.family} {chain.table} {chain.name}"
     matches: dict[tuple[str, str], list[str]] = {}
     for side, value, *protocol in wanted(hook, network, machines, chain.families(network)):
-        within = {0: "", 2: " meta l4proto tcp", 4: f" udp dport {VXLAN_PORT}"}[len(protocol)]
+        within = _PROTOCOLS[protocol[1]] if protocol else ""
         of_link = side in _LINKS
         match = _LINKS[side] if of_link else f"{family_of(value).nft} {_ADDRESSES[side]}"
         matches.setdefault((match, within), []).append(f'"{value}"' if of_link else value)
@@ -145,7 +152,7 @@ async def _open_iptables(
 def rule_of(arguments: Sequence[str]) -> Rule:
     """The traffic that one of our rules accepts, from what `find_inserted` returns for it."""
     condition = " ".join(arguments[2 : arguments.index("--comment") - 2])
-    return tuple(condition.replace("-m udp ", "").split())
+    return tuple(condition.replace("-m udp ", "").replace("-p vrrp", f"-p {VRRP_PROTOCOL}").split())
 
 
 def _is_ours(rule: Mapping[str, Any]) -> bool:

@@ -29,7 +29,7 @@ from kajitori.client.interface import Client, Disconnected
 from kajitori.cluster.datadir.addresses import address_of, own_address, second_address
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.node_ip import choose_address, describe_choice
+from kajitori.cluster.datadir.node_ip import describe_choice, with_chosen_address
 from kajitori.cluster.datadir.node_options import taints_of, with_absolute_paths
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.clock import Clock
@@ -60,7 +60,7 @@ async def introduce(
         facts = await read_facts(client, options.server)
         address = own_address(options.server, facts.family)
         record = joined_record(before or ClusterRecord(), facts, name, address, options)
-        record = record.with_address(choose_address(record, (options.server,)))
+        record = with_chosen_address(replace(record, interface=""), (options.server,))  # `check_network` tests it
         progress(describe_choice(record))
         await asyncio.to_thread(check_settings, layout, replace(record, control_plane=options.control_plane))
         await reject_older_server(client, options.server, version_of(record))
