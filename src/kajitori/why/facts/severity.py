@@ -1,6 +1,6 @@
 """The one definition of an error in a log. Pure.
 
-The level that a program gives a line counts. Without one, its words do.
+The level that a program gives a line counts, in a field or before the message. Without one, its words do.
 """
 
 import re
@@ -23,16 +23,25 @@ class Severity(IntEnum):
 
 
 _LEVEL_FIELD = re.compile(
-    r"(?i)level\W{1,4}(?:(?P<info>info|debug|trace|notice|[123]0\b)|(?P<warning>warn|40\b)"
-    r"|(?P<error>error|fatal|[56]0\b))"
+    r"""(?i)(?:level(?:name)?|\blvl|\bseverity)(?:=|\\?["']\s*:|(?<=^level):|(?<=[{,] level):)\s*\\?["']?(\w+)"""
 )
-_LEVEL = re.compile(
-    r"(?P<info>(?i:\b(info|debug|notice)\b)|\bTRACE\b|^I\d+ )|(?P<warning>(?i:\bwarn(ing)?\b)|^W\d+ )"
-    r"|(?P<error>\b(ERROR|FATAL|CRITICAL)\b|^[EF]\d+ |^[\w.]*([Ee]rror|[Ee]xception)[\w.]*(:| \[)"
-    r"|(?i:\[(error|crit|emerg)\]|^(error|fatal):))"
-    r"|(?P<word>(?i:error|exception|fatal|panic|emerg|critical)\b)"
+"""A field of logfmt or JSON."""
+_LEVELS = {
+    **dict.fromkeys(("info", "inf", "information", "notice", "debug", "dbg", "trace", "trc", "fine"), "info"),
+    **dict.fromkeys(("warn", "warning", "wrn"), "warning"),
+    **dict.fromkeys(("error", "err", "fatal", "ftl", "severe", "crit", "critical", "emerg", "panic"), "error"),
+}
+_NUMERIC_LEVELS = {"10": "info", "20": "info", "30": "info", "40": "warning", "50": "error", "60": "error"}
+_LEVEL_WORD = re.compile(rf"(?i)(?<![\w/=])({'|'.join(_LEVELS)})(?![\w/=])")
+_LEVEL_AT_START = re.compile(
+    r"(?P<info>I\d+ )|(?P<warning>W\d+ )|(?P<error>[EF]\d+ |[\w.]*([Ee]rror|[Ee]xception)[\w.]*(:| \[))"
 )
-"""The first match counts, so that `info` in the text of an error is no level."""
+"""The letter of klog, or the class of an exception."""
+_DATE_WORD = re.compile(r"\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec|[AP]M|UTC)\b")
+_BRACKETED = re.compile(r"\[[^\[\]]*\]")
+_COLOR = re.compile(r"\x1b\[[\d;]*m")
+_PLAIN_WORD = re.compile(r"(?<!\S)[A-Za-z']+[:,]?(?!\S)")
+_HEADER_MAX, _NAMES_MAX = 200, 2
 _WORDS = {
     Severity.FAILURE: re.compile(
         r"^\S*(Error|Exception)\b|(?i:^(error|fatal|panic)\b|\b(error|failed|unable|unexpected)\b[^=]*: (?!0\b|null)"
@@ -65,16 +74,40 @@ _NUMBER = re.compile(r"\b\d[0-9a-f]+")
 
 
 def severity_of(line: str) -> Severity:
-    level = match.lastgroup if (match := _LEVEL_FIELD.search(line)) else None
+    field = match[1].lower() if (match := _LEVEL_FIELD.search(line)) else ""
+    level = _LEVELS.get(field) or _NUMERIC_LEVELS.get(field)
     if level == "info":
         return Severity.NONE
     return _judge(_NUMBER.sub("1", line), level, has_failed_request=bool(_FAILED_REQUEST.search(line)))
 
 
+def _level_in_header(text: str) -> str | None:
+    """The level that stands before the message, after such things as a time, a thread and a logger's name."""
+    if match := _LEVEL_AT_START.match(text):
+        return match.lastgroup
+    text = _COLOR.sub("", text[:_HEADER_MAX])
+    for match in _LEVEL_WORD.finditer(text):
+        before, word, after = text[: match.start()], match[1], text[match.end() :]
+        if _stands_as_level(before, word, after):
+            return _LEVELS[word.lower()]
+    return None
+
+
+def _stands_as_level(before: str, word: str, after: str) -> bool:
+    """In capitals or brackets, a level may follow the name of a host or a program. Otherwise it could be a word of the
+    message, so it follows no other word, and it is set apart or comes after a time."""
+    words_before = _PLAIN_WORD.findall(_DATE_WORD.sub("", _BRACKETED.sub("", before)))
+    is_enclosed = after.lstrip()[:1] in ("]", ">", "|") and before.rstrip()[-1:] in ("[", "<", "|", ":")
+    if word.isupper() or is_enclosed:
+        return len(words_before) <= _NAMES_MAX and not _WORDS[Severity.MENTION].search(" ".join(words_before))
+    is_set_apart = after.startswith((":", "\t", "  ", " [", " -")) or (before[-1:].isspace() and after[:1].isspace())
+    return is_set_apart and not words_before
+
+
 @lru_cache(maxsize=4096)
 def _judge(text: str, level: str | None, *, has_failed_request: bool) -> Severity:
     """`text` has no varying numbers, so most lines of a long log have been seen before."""
-    level = level or (match.lastgroup if (match := _LEVEL.search(text)) else None)
+    level = level or _level_in_header(text)
     if level == "info" or _OF_A_CLIENT.search(text):
         return Severity.NONE
     if level == "error":
