@@ -44,6 +44,37 @@ class ClaimBackup:
     time: float | None
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MachineStatus:
+    """One machine of the cluster. `state` is healthy, unhealthy or unknown, and `problems` has the reasons. `etcd` is
+    leader, follower or failing, or empty without a member. Times are in seconds since the epoch. None means that the
+    machine has not reported the value."""
+
+    name: str
+    state: str
+    role: str
+    address: str
+    version: str
+    nodes: list[str]
+    etcd: str
+    holds_virtual_ip: bool
+    disk_free_percent: int | None
+    """Rounded down to a multiple of ten."""
+    certificates_expire: float | None
+    backup_time: float | None
+    problems: list[str]
+
+
+@dataclass(frozen=True, slots=True)
+class DisagreementStatus:
+    """`machines` are those that are part of it."""
+
+    kind: str
+    machines: list[str]
+    message: str
+    remedy: str
+
+
 @dataclass(frozen=True, slots=True)
 class ClusterStatus:
     """`api`, `disk` and each node are "ok" or "Ready", or describe the fault."""
@@ -78,10 +109,25 @@ class ClusterStatus:
     """Only on a running server; None if they could not be read."""
     stopped: list[str] = field(default_factory=list)
     """The components that `component stop` has stopped, each as that command's arguments."""
+    machine: str = ""
+    """The name of this machine in `machines`."""
+    machines: list[MachineStatus] | None = field(default_factory=list)
+    """Only on a running server; None if they could not be read."""
+    disagreements: list[DisagreementStatus] = field(default_factory=list)
+    unregistered: list[str] = field(default_factory=list)
+    """The nodes of this machine for which the API server has no Node."""
 
     @property
     def healthy(self) -> bool:
-        return self.is_ready and not (self.backup and self.backup.problem)
+        disagrees = any(self.machine in each.machines for each in self.disagreements)
+        return self.is_ready and not (self.backup and self.backup.problem) and not disagrees
+
+    @property
+    def all_healthy(self) -> bool:
+        """Whether all other machines are known to be healthy too."""
+        if self.machines is None or self.disagreements:
+            return False
+        return self.healthy and all(each.state == "healthy" for each in self.machines)
 
     @property
     def is_ready(self) -> bool:

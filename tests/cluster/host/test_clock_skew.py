@@ -11,8 +11,9 @@ from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir.known_servers import KnownServers, write_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
-from kajitori.cluster.host.clock_skew import server_time_s, skewed_clocks
+from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.kit.clock import VirtualClock
+from kajitori.machines.survey import server_time_s
 
 
 def test_only_servers_with_clock_skew_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,11 +6,14 @@ from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_is, labels_of, name_of
 from kajitori.api.objects.machines import SIMULATED, internal_ips
 from kajitori.api.well_known import LABEL_ROLE_PREFIX
+from kajitori.app.commands.machines import survey_machines
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import ClusterRecord, require_server
 from kajitori.cluster.reports import NodeSummary
+from kajitori.kit.console import warn
+from kajitori.machines.comparison import compare_members
 
 
 def list_nodes(data_dir: Path) -> list[NodeSummary]:
@@ -18,6 +21,9 @@ def list_nodes(data_dir: Path) -> list[NodeSummary]:
     layout = Layout(data_dir)
     record = require_server(layout)
     require_running(layout)
+    if record.runs_etcd and (survey := survey_machines(layout)):
+        for disagreement in compare_members(survey):
+            warn(str(disagreement))
     return [summary_of(node, record) for node in ask(layout, lambda client: client.list(NODE)).items]
 
 

@@ -4,12 +4,14 @@ import asyncio
 import time
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import condition_is, name_of
 from kajitori.api.objects.components import KUBELET, stopped_on
+from kajitori.app.commands.machines import disagreements_of, status_of, survey_machines
 from kajitori.app.settings.features import features_of
 from kajitori.client.http import DirectClient
 from kajitori.client.interface import Disconnected
@@ -47,6 +49,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
     serving = {each.name: each.pid for each in components if each.running and each.name in (workers or ["apiserver"])}
     saturated = asyncio.run(find_saturated(serving, SystemClock())) if serving else []
     api, nodes = asyncio.run(ask_api(layout)) if running else ("stopped", {})
+    unregistered = [name for name in record.node_names if api == "ok" and name not in nodes]
     for name in record.node_names:
         nodes.setdefault(name, "unknown")
     members = {}
@@ -58,7 +61,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
     clocks = asyncio.run(skewed_clocks(layout, SystemClock(), server)) if running and record.has_switch else {}
     disk = full_disk(layout) or "ok"
     features = features_of((), record)
-    return ClusterStatus(
+    status = ClusterStatus(
         str(layout.root),
         running,
         f"https://{server}",
@@ -80,7 +83,17 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         claims=read_claim_backups(layout, record) if api == "ok" and record.nodes and record.role.is_server else [],
         saturation=describe_saturation(saturated, record),
         stopped=_stopped(layout, record, nodes) if running else [],
+        machine=record.name_of(1) if record.nodes else "",
+        unregistered=unregistered,
     )
+    return _with_machines(status, layout) if running and record.role.is_server and record.nodes else status
+
+
+def _with_machines(status: ClusterStatus, layout: Layout) -> ClusterStatus:
+    survey = survey_machines(layout) if status.api == "ok" else None
+    if survey is None:
+        return replace(status, machines=None)
+    return replace(status, machines=list(map(status_of, survey.machines)), disagreements=disagreements_of(survey))
 
 
 def _stopped(layout: Layout, record: ClusterRecord, nodes: Mapping[str, str]) -> list[str]:

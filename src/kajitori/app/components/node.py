@@ -82,8 +82,8 @@ from kajitori.serving.port import StatusPort
 
 IMAGES_LIMIT_S = 60.0
 SPARE_DNS_PORT = 10053
-MIRRORS_LIMIT_S = 2.0
-"""How long a ready node waits for its mirror pods, which an admission webhook may hold up."""
+REPORTS_LIMIT_S = 2.0
+"""How long a ready node waits for its annotations and its mirror pods, which an admission webhook may hold up."""
 
 
 def enter(options: ComponentOptions) -> None:
@@ -167,6 +167,7 @@ class _Node:
                 services.append(self._components.keep("port forwarding", of_services))
         client = self._client(self._name)
         services += [self._reports.watch_processes(), self._reports.annotate_node(client, cache)]
+        services.append(self._reports.watch_machine(self._kernel))
         if Stoppable(KUBELET, self._name).is_stopped(self._layout):
             logging.getLogger("kajitori.kubelet").warning("%s", STOPPED_MESSAGE)
             return [*services, self._notify(None)]
@@ -338,9 +339,10 @@ class _Node:
 
     async def _notify(self, mirrors: ComponentPods | None) -> None:
         await asyncio.gather(*self._waited)
-        if mirrors is not None:
-            with suppress(TimeoutError):
-                await within(self._clock, MIRRORS_LIMIT_S, mirrors.attempted.wait())
+        with suppress(TimeoutError):
+            await within(self._clock, REPORTS_LIMIT_S, self._reports.annotated.wait())
+            if mirrors is not None:
+                await within(self._clock, REPORTS_LIMIT_S, mirrors.attempted.wait())
         notify_ready()
         await asyncio.Event().wait()
 

@@ -1,8 +1,9 @@
-"""Reports the components of a real node: their mirror pods, and the Node's annotation for the stopped ones."""
+"""Reports the components of a real node: their mirror pods, and the Node's annotations for the stopped ones and for
+the machine's facts."""
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -12,6 +13,7 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import ObjectKey, annotations_of
 from kajitori.api.objects.components import KUBELET, STOPPED
 from kajitori.app.components.component_logs import read_component_log
+from kajitori.app.components.machine_report import MachineReport
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected
 from kajitori.cluster.datadir.failure import one_line
@@ -23,6 +25,8 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.inotify import DirectoryWatch
 from kajitori.kit.toggle import Toggle
 from kajitori.kubelet.pods.component_pods import ComponentPods, MirroredComponent, Run
+from kajitori.machines.facts import annotations_for
+from kajitori.network.kernel.monitor import KernelChanges
 
 logger = logging.getLogger(__name__)
 
@@ -67,6 +71,9 @@ class NodeComponents:
         self._services: dict[str, list[_Service]] = {}
         self._pods: ComponentPods | None = None
         self._changed = asyncio.Event()
+        self._machine = MachineReport(layout, record, clock) if self._is_first else None
+        self.annotated = asyncio.Event()
+        """Set when the Node has had the right annotations once."""
 
     def _on_change(self) -> None:
         self._changed.set()
@@ -156,18 +163,32 @@ class NodeComponents:
             self._on_change()
             await self._clock.sleep(RETRY_S)
 
+    async def watch_machine(self, kernel: KernelChanges) -> None:
+        """Runs until cancelled. `kernel` reports a move of the virtual IP, and also calls once a minute."""
+        if self._machine is None:
+            await asyncio.Event().wait()
+        else:
+            kernel.subscribe(self._changed.set)
+            await self._machine.follow_files(self._changed.set)
+
     async def annotate_node(self, client: Client, cache: Cache) -> None:
-        """Runs until cancelled, also without a kubelet or mirror pods."""
+        """Runs until cancelled, also without a kubelet or mirror pods. It writes only what has changed."""
         nodes = cache.informer(NODE, field_selector=f"metadata.name={self._node}")
         nodes.subscribe(lambda *_: self._changed.set())
         while await self._changed.wait():
             self._changed.clear()
-            node = nodes.get(ObjectKey("", self._node))
-            stopped = ",".join(each.name for each in self._stoppable if each.is_stopped(self._layout)) or None
-            if node is not None and annotations_of(node).get(STOPPED) != stopped:
-                try:
-                    await client.patch(NODE, self._node, {"metadata": {"annotations": {STOPPED: stopped}}})
-                except (StatusError, Disconnected) as error:
-                    logger.info("cannot report the stopped components: %s; retrying", error)
-                    await self._clock.sleep(RETRY_S)
-                    self._changed.set()
+            if (node := nodes.get(ObjectKey("", self._node))) is None:
+                continue
+            wanted = self._annotations()
+            try:
+                if any(annotations_of(node).get(name) != value for name, value in wanted.items()):
+                    await client.patch(NODE, self._node, {"metadata": {"annotations": wanted}})
+                self.annotated.set()
+            except (StatusError, Disconnected) as error:
+                logger.info("cannot report the state of the components: %s; retrying", error)
+                await self._clock.sleep(RETRY_S)
+                self._changed.set()
+
+    def _annotations(self) -> Mapping[str, str | None]:
+        stopped = ",".join(each.name for each in self._stoppable if each.is_stopped(self._layout))
+        return annotations_for(self._machine.read(), stopped) if self._machine else {STOPPED: stopped or None}

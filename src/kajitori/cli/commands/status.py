@@ -21,23 +21,43 @@ if TYPE_CHECKING:
     from kajitori.cluster.reports import BackupStatus, ClusterStatus, ComponentStatus, Finding
 
 
-@click.command(cls=Command, examples=("kajitori status -o json",))
+@click.command(cls=Command, examples=("kajitori status --all", "kajitori status -o json"))
 @data_dir_option
+@click.option("--all", "judges_all", is_flag=True, help="Exit with 1 unless all machines are healthy and agree.")
 @output_option
-def status(data_dir: Path, output: str) -> None:
-    """Show the health of the cluster's components and nodes.
+def status(data_dir: Path, judges_all: bool, output: str) -> None:
+    """Show the health of the cluster's components, nodes and machines.
 
-    The exit code is 1 unless everything is healthy.
+    The exit code is 1 if this machine is unhealthy or part of a disagreement, or if a node is not ready.
     """
     enter_sandbox(data_dir)
     from kajitori.app.commands.status import cluster_status
+    from kajitori.cluster.datadir.layout import Layout
+    from kajitori.cluster.datadir.record import require_server
 
+    if judges_all:
+        require_server(Layout(data_dir))
     found = cluster_status(data_dir)
     if output == "json":
-        print_json(asdict(found) | {"healthy": found.healthy})
+        print_json(
+            asdict(found) | {"healthy": found.healthy} | ({"all_healthy": found.all_healthy} if judges_all else {})
+        )
     else:
         _print_status(found)
-    sys.exit(0 if found.healthy else 1)
+        _print_machines(found, even_one=judges_all)
+    is_healthy = found.all_healthy if judges_all else found.healthy
+    sys.exit(0 if is_healthy else 1)
+
+
+def _print_machines(found: ClusterStatus, *, even_one: bool) -> None:
+    """The other rows already describe a cluster with one machine."""
+    from kajitori.cli.machines_table import print_machines
+
+    if found.machines is None:
+        click.echo("\nthe state of the machines is unknown, because the API server did not report it")
+    elif len(found.machines) > 1 or found.disagreements or (found.machines and even_one):
+        click.echo()
+        print_machines(found.machines, found.disagreements)
 
 
 def _print_status(found: ClusterStatus) -> None:
@@ -50,6 +70,8 @@ def _print_status(found: ClusterStatus) -> None:
         virtual = f"; virtual IP {found.virtual_ip}, {holder} by this server" if found.virtual_ip else ""
         cluster.append(("address", found.address + virtual))
     cluster += [("stopped", f"{each}: run `kajitori component start {each}`") for each in found.stopped]
+    for name in found.unregistered:
+        cluster.append(("node", f"{name} is not registered: if its Node was deleted, run `kajitori restart`"))
     if found.saturation:
         cluster.append(("load", found.saturation))
     if found.kubernetes_version:

@@ -1,9 +1,7 @@
 """Compares this machine's clock with those of the API servers."""
 
 import asyncio
-from collections.abc import Mapping
 from contextlib import suppress
-from email.utils import parsedate_to_datetime
 
 from kajitori.api.errors import StatusError
 from kajitori.client.interface import Disconnected
@@ -12,16 +10,9 @@ from kajitori.client.servers import describe_skew
 from kajitori.cluster.datadir.known_servers import KnownServers, read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.clock import Clock, within
+from kajitori.machines.survey import server_time_s
 
 RESPONSE_LIMIT_S = 2.0
-
-
-def server_time_s(headers: Mapping[str, str]) -> float | None:
-    """The time in a response's `Date` header."""
-    try:
-        return parsedate_to_datetime(headers["date"]).timestamp()
-    except (LookupError, ValueError):
-        return None
 
 
 async def skewed_clocks(layout: Layout, clock: Clock, running: str = "") -> dict[str, str]:

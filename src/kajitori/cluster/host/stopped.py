@@ -18,6 +18,11 @@ class Stoppable(NamedTuple):
         """The name of its files."""
         return f"{self.name}@{self.process}"
 
+    @property
+    def arguments(self) -> str:
+        """The words after `kajitori component start` that name it."""
+        return f"{self.name} {self.process}" if self.name == "kubelet" else self.name
+
     def is_stopped(self, layout: Layout) -> bool:
         return layout.stop_request(self.key).exists()
 

@@ -3,9 +3,11 @@
 import re
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of
+from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, labels_of, name_of
 from kajitori.api.objects.components import KUBELET, stopped_on
+from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.status import is_healthy
@@ -27,6 +29,12 @@ _ERRORS = {"runtime": "container runtime is down|PLEG is not healthy", "network"
         "NodeNotReady",
         "node {node} is not ready: {error}",
         "start the machine and its kubelet; if it is gone for good, delete the Node",
+    ),
+    server_down=Text(
+        "NodeNotReady",
+        "the server {node} is not ready: {error}",
+        "start the machine; if it is gone for good, run `kajitori node remove {node}` on another server, which also "
+        "removes its etcd member",
     ),
     network=Text(
         "NodeNotReady",
@@ -55,4 +63,7 @@ async def find(obj: Object, view: View) -> Findings:
     elif not condition_is(node, "Ready") and KUBELET not in stopped_on(node):
         error = (condition_of(node, "Ready") or {}).get("message") or "it has reported no status"
         case = next((case for case, words in _ERRORS.items() if re.search(words, error)), "not_ready")
+        is_server = LABEL_ROLE_CONTROL_PLANE in labels_of(node) and MACHINE_IP in annotations_of(node)
+        if case == "not_ready" and is_server:
+            case = "server_down"
         yield Finding(case, {"node": name, "error": error}, root=Ref.of(node))

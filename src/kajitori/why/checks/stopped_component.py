@@ -4,10 +4,11 @@ Kajitori's components is not ready.
 With several servers, a workload is affected only if the component is stopped on all of them."""
 
 from contextlib import suppress
+from dataclasses import replace
 
 from kajitori.api.errors import Forbidden, NotFound, StatusError
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, labels_of, name_of
+from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, labels_of, name_of
 from kajitori.api.objects.components import (
     CONTROLLER_MANAGER,
     KUBELET,
@@ -17,10 +18,11 @@ from kajitori.api.objects.components import (
     start_command,
     stopped_on,
 )
-from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.objects.machines import MACHINE_IP, OF_FIRST_MACHINE, SIMULATED
 from kajitori.api.objects.pods import is_ready, is_terminal, node_name
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.interface import Disconnected
+from kajitori.machines.facts import FACTS
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.scheduling import is_unscheduled
@@ -46,12 +48,18 @@ _FIX = "run `{command}`"
         "workload",
     ),
     kubelet=Text("ComponentStopped", "the kubelet of node {node} is stopped, so no pod starts or ends there", _FIX),
+    on_one_server=Text(
+        "ComponentStopped", "the {component} is stopped on {node}, but runs on another server", _FIX + " on {node}"
+    ),
+    joined_kubelet=Text(
+        "ComponentStopped", "the kubelet of node {node} is stopped, so no pod starts or ends there", _FIX + " on {node}"
+    ),
     not_ready=Text("ComponentNotReady", "the component {pod} is not ready", "see `kubectl logs -n kube-system {pod}`"),
 )
 async def find(obj: Object, view: View) -> Findings:
     if is_a(obj, core.NODE):
         for component in stopped_on(obj):
-            yield _stopped(component, obj)
+            yield await _stopped_on_node(component, obj, view)
     elif found := await (_of_pod(obj, view) if is_a(obj, core.POD) else _of_cluster(CONTROLLER_MANAGER, view)):
         yield found
 
@@ -62,6 +70,19 @@ def _stopped(component: str, node: Object | None) -> Finding:
     return Finding(component.replace("-", "_"), about, root=Ref.of(node) if node else None)
 
 
+async def _stopped_on_node(component: str, node: Object, view: View) -> Finding:
+    """With several machines, the fix names the one on which to run it."""
+    found = _stopped(component, node)
+    if MACHINE_IP not in annotations_of(node):
+        return found
+    if component == KUBELET:
+        has_joined = not OF_FIRST_MACHINE.fullmatch(name_of(node)) and FACTS in annotations_of(node)
+        return replace(found, case="joined_kubelet") if has_joined else found
+    if await _of_cluster(component, view):
+        return found
+    return replace(found, case="on_one_server", parameters={**found.parameters, "component": component})
+
+
 async def _of_pod(pod: Object, view: View) -> Finding | None:
     if is_unscheduled(pod) and pod["spec"].get("schedulerName") == "default-scheduler":
         return await _of_cluster(SCHEDULER, view)
@@ -70,10 +91,12 @@ async def _of_pod(pod: Object, view: View) -> Finding | None:
     own = labels_of(pod).get("component", "").removeprefix("kube-") if is_component_pod(pod) else ""
     with suppress(Unreadable):
         node = await view.get(core.NODE, node_name(pod))
-        for component in stopped_on(node) if node else ():
+        if node is None:
+            return None
+        for component in stopped_on(node):
             if component in (own, KUBELET):
-                return _stopped(component, node)
-        if node is None or not condition_is(node, "Ready"):
+                return await _stopped_on_node(component, node, view)
+        if not condition_is(node, "Ready"):
             return None
     if is_component_pod(pod) and not is_ready(pod):
         since = (condition_of(pod, "Ready") or {}).get("lastTransitionTime") or pod["metadata"]["creationTimestamp"]

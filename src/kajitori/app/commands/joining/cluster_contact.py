@@ -23,9 +23,9 @@ from kajitori.client.transport import TransportSettings
 from kajitori.cluster.datadir.addresses import address_of
 from kajitori.cluster.datadir.network_options import checked_domain
 from kajitori.cluster.datadir.record import FIRST_RELEASE
-from kajitori.cluster.host.clock_skew import server_time_s
 from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
+from kajitori.machines.survey import server_time_s
 from kajitori.network.family import IPFamily, family_of
 
 CLUSTER_INFO = "/api/v1/namespaces/kube-public/configmaps/cluster-info"

@@ -7,6 +7,7 @@ import time
 from contextlib import suppress
 from dataclasses import replace
 
+from kajitori.api.errors import StatusError
 from kajitori.app.commands.joining.admission import FIRST_NODE, introduce
 from kajitori.app.commands.joining.keys_transfer import ServerKeys, fetch, install
 from kajitori.app.commands.joining.tokens import delete_token
@@ -15,18 +16,25 @@ from kajitori.app.commands.preflight import check_start
 from kajitori.app.commands.start import start
 from kajitori.app.settings.secure_defaults import confined
 from kajitori.app.wiring.version_skew import reject_distant_server
-from kajitori.client.interface import Client
+from kajitori.client.http import DirectClient
+from kajitori.client.interface import Client, Disconnected
+from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.cluster.credentials.prepare import forget_cas, prepare
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backups import claim_new_directory
 from kajitori.cluster.datadir.failure import about_file
-from kajitori.cluster.datadir.known_servers import write_servers
+from kajitori.cluster.datadir.known_servers import CERTIFIED, write_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
-from kajitori.cluster.etcd.member import program
+from kajitori.cluster.etcd.member import member_name, program
 from kajitori.cluster.etcd.membership import take_part
-from kajitori.kit.clock import SystemClock
+from kajitori.kit.clock import Clock, SystemClock, within
+from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
+from kajitori.machines.comparison import compare_members
+from kajitori.machines.survey import read_survey
+
+SURVEY_LIMIT_S = 10.0
 
 
 def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOptions) -> None:
@@ -54,6 +62,7 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
         write_servers(layout.servers, servers)
         prepare(layout, record, time.time())
         if record.runs_etcd:
+            asyncio.run(_warn_of_missing_members(layout, record, servers[0], clock))
             asyncio.run(take_part(layout, record, clock, keys.members))
         # Only now is this machine a server: an attempt that failed before is simply repeated.
         write_record(layout, record)
@@ -70,3 +79,22 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
     # The sealed keys go with the token. In the foreground, where `start` does not return, both go after two hours.
     with suppress(CommandError):
         delete_token(layout.root, options.token)
+
+
+async def _warn_of_missing_members(layout: Layout, record: ClusterRecord, server: str, clock: Clock) -> None:
+    """etcd accepts no new member while one is down, so the join would wait without saying for which."""
+    access = replace(read_kubeconfig(layout.kubeconfig), server=f"https://{server}", tls_server_name=CERTIFIED)
+    client = DirectClient(access, clock)
+    try:
+        survey = await within(clock, SURVEY_LIMIT_S, read_survey(client, clock))
+    except (StatusError, Disconnected, TimeoutError):
+        return  # etcd itself decides
+    finally:
+        await client.close()
+    own = member_name(record)  # this machine replaces the member of its name
+    for disagreement in compare_members(survey):
+        if disagreement.subject != own:
+            warn(str(disagreement))
+    for name in (each.name for each in survey.servers if each.member and not each.member.responds):
+        if name != own:
+            warn(f"the server {name} is down: start it, or run `kajitori node remove {name}` on a server")

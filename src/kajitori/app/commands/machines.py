@@ -1,0 +1,54 @@
+"""The state of all machines and their disagreements, as commands on a server report them."""
+
+from contextlib import suppress
+
+from kajitori.api.errors import NotFound
+from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.reports import DisagreementStatus, MachineStatus
+from kajitori.kit.clock import SystemClock, within
+from kajitori.kit.errors import CommandError
+from kajitori.machines.comparison import compare
+from kajitori.machines.model import Machine, Survey
+from kajitori.machines.survey import read_survey
+
+RESPONSE_LIMIT_S = 10.0
+
+
+def survey_machines(layout: Layout) -> Survey | None:
+    """None if the API server does not respond."""
+    clock = SystemClock()
+    with suppress(CommandError, NotFound, TimeoutError):
+        return ask(layout, lambda client: within(clock, RESPONSE_LIMIT_S, read_survey(client, clock)))
+    return None
+
+
+def disagreements_of(survey: Survey) -> list[DisagreementStatus]:
+    return [DisagreementStatus(each.kind, list(each.machines), each.message, each.remedy) for each in compare(survey)]
+
+
+def status_of(machine: Machine) -> MachineStatus:
+    """The facts of a silent machine are left out, because they may no longer be true."""
+    facts = machine.current_facts
+    return MachineStatus(
+        name=machine.name,
+        state=machine.state,
+        role="server" if machine.is_server else "worker",
+        address=machine.address,
+        version=machine.version,
+        nodes=list(machine.nodes),
+        etcd=_describe_member(machine),
+        holds_virtual_ip=bool(facts and machine.is_server and facts.holds_virtual_ip),
+        disk_free_percent=facts.disk_free_percent if facts else None,
+        certificates_expire=facts.certificates_expire or None if facts else None,
+        backup_time=facts.backup_time or None if facts else None,
+        problems=machine.problems(),
+    )
+
+
+def _describe_member(machine: Machine) -> str:
+    if machine.member is None:
+        return ""
+    if machine.member.fault:
+        return "failing"
+    return "leader" if machine.member.is_leader else "follower"
