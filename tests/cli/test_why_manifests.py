@@ -11,12 +11,26 @@ from kajitori.testing.nursery import Nursery
 from kajitori.why.check import all_checks
 from kajitori.why.rehearsal.judging import OF_MANIFESTS, OF_THE_CLUSTER
 from tests.support.command_line import kajitori
-from tests.why.catalogue.manifests import DATA, PORT, WEB, app, binding, claim, doc, ingress, scaler, service
+from tests.why.catalogue.manifests import DATA, PORT, WEB, app, binding, claim, doc, flow, ingress, scaler, service
 from tests.why.snapshots import node
 
 SECRET = doc("Secret", "database", "stringData: {password: made-up}")
 MISSPELLED = "envFrom: [{secretRef: {name: databse}}]"
 CREATOR = doc("Role", "creator", "rules: [{apiGroups: [''], resources: [secrets], verbs: [create]}]")
+
+
+def custom(kind, spec):
+    return {
+        "apiVersion": "monitoring.coreos.com/v1",
+        "kind": kind,
+        "metadata": {"name": "shop"},
+        **flow(f"spec: {{{spec}}}"),
+    }
+
+
+ENDPOINT = "endpoints: [{port: metrics}]"
+MONITOR = custom("ServiceMonitor", "selector: {matchLabels: {app: shop}}, " + ENDPOINT)
+RUNNER = doc("ServiceAccount", "runner")
 
 
 def variable(name, key):
@@ -69,6 +83,20 @@ MISTAKES = {
         doc("ServiceAccount", "shop-runner"),
         binding("kind: ServiceAccount, name: runner", "view", kind="ClusterRole"),
     ),
+    "name: shop-database": ("missing-reference", MONITOR, app("envFrom: [{secretRef: {name: shop-database}}]")),
+    "name: shop": ("missing-reference", MONITOR, app("envFrom: [{secretRef: {name: shop}}]")),
+    "name: shop-db": (
+        "missing-reference",
+        custom("Certificate", "secretName: shop-tls"),
+        custom("Exporter", "selector: {app: web}"),
+        app("envFrom: [{secretRef: {name: shop-tls}}, {secretRef: {name: shop-db}}]"),
+    ),
+    "name: scales": (
+        "role-rule",
+        doc("Role", "scales", "rules: [{apiGroups: [''], resources: [horizontalpodautoscalers], verbs: [list]}]"),
+    ),
+    "port: metrics": ("monitor-port", WEB, service(), custom("ServiceMonitor", "selector: {}, " + ENDPOINT)),
+    "name: absent": ("role-binding", RUNNER, binding("kind: ServiceAccount, name: runner", "absent")),
     "resource: {}": ("creation-rejected", app("resource: {}")),
     "replicas: two": ("creation-rejected", app(spec="replicas: two")),
     "volumes: 7": ("creation-rejected", doc("Pod", "web", "spec: {volumes: 7}")),
@@ -109,6 +137,55 @@ def test_what_depends_on_others_is_listed_as_not_checked(check, says, objects):
     assert any(each.startswith("not checked") and says in each for each in found["notes"]), found["notes"]
 
 
+@pytest.mark.parametrize(
+    ("rejected", "others"),
+    [
+        (
+            app(PORT + ", volumeMounts: [{name: data, mountPath: /a}]"),
+            [service(), scaler("kind: Deployment, name: web")],
+        ),
+        (doc("Role", "reader", "rules: [{verbs: [get]}]"), [RUNNER, binding("kind: ServiceAccount, name: runner")]),
+        (doc("Secret", "database", "data: {a/b: ''}"), [app("envFrom: [{secretRef: {name: database}}]")]),
+        (service("port: 0"), [WEB, ingress()]),
+        (doc("PersistentVolumeClaim", "data", "spec: {}"), [app(pod=DATA)]),
+    ],
+    ids=lambda value: value["kind"] if isinstance(value, dict) else "",
+)
+def test_a_rejected_object_exists_for_those_that_refer_to_it(check, rejected, others):
+    _, found = check([rejected, *others])
+    assert [(each["reason"], each["root"]["kind"]) for each in found["findings"]] == [("Rejected", rejected["kind"])]
+
+
+def test_a_rejected_workload_does_not_excuse_a_selector_that_would_not_match_it(check):
+    _, found = check([app(spec="replicas: two"), service(spec="selector: {app: other}")])
+    assert {each["check"] for each in found["findings"]} == {"creation-rejected", "service-selector"}
+
+
+@pytest.mark.parametrize(
+    ("given", "findings"),
+    [
+        ("args: ['--metrics-bind-address=:8443']", 0),
+        ("args: [--listen, '0.0.0.0:8443']", 0),
+        ("env: [{name: PORT, value: '8443'}]", 0),
+        ("readinessProbe: {tcpSocket: {port: 8443}}", 0),
+        ("args: ['--upstream=https://gateway:8443', --port=18443]", 1),
+    ],
+)
+def test_a_port_that_a_container_is_given_need_not_be_declared(check, given, findings):
+    assert len(check([app(f"{PORT}, {given}"), service("port: 8443")])[1]["findings"]) == findings
+
+
+def test_what_the_api_server_and_the_checks_have_said_is_printed(check):
+    twice = app("ports: [{name: a, containerPort: 80}, {name: b, containerPort: 80}]")
+    code, found = check([twice, doc("Database", "pg"), service(name="pg", spec="selector: {app: pg}")])
+    assert (
+        code == 0
+        and "duplicate port" in found["notes"][1]
+        and "Deployment default/web at app.yaml:" in found["notes"][1]
+    )
+    assert any("[service-selector] found (no pod has the labels app=pg" in each for each in found["notes"])
+
+
 def test_a_webhook_of_the_manifests_is_never_called(check):
     with socket.create_server(("127.0.0.1", 0)) as server:
         client = f"clientConfig: {{url: 'https://127.0.0.1:{server.getsockname()[1]}'}}"
@@ -131,6 +208,10 @@ def test_the_users_cluster_is_copied_and_not_changed(check, cluster):
     assert (code, found["findings"], found["items"][0]["fit"]["fitting"]) == (0, [], 1)
     code, found = check([app(MISSPELLED)], *own)
     assert (code, found["ok"], [each["case"] for each in found["findings"]]) == (0, False, ["misspelled"])
+    relabelled = yaml.safe_load(yaml.safe_dump(WEB).replace("app: web", "app: other"))
+    code, found = check([relabelled], *own)
+    assert (code, found["items"]) == (1, []), "a Deployment with another selector is rejected, so it does not fit"
+    assert check([relabelled], *own, "--fail-on", "never")[0] == 0
     assert state() == before
 
 

@@ -1,9 +1,12 @@
 """The `Wire` that carries a client's requests: a connection to a server, or a server in the same process."""
 
+import re
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Protocol
+
+_WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 
 
 @dataclass(slots=True)
@@ -13,6 +16,11 @@ class WireResponse:
     status: int
     headers: dict[str, str]
     body: bytes
+
+
+def warnings_in(headers: Mapping[str, str]) -> list[str]:
+    """The texts of a response's Warning headers."""
+    return [re.sub(r"\\(.)", r"\1", text) for text in _WARNING.findall(headers.get("warning", ""))]
 
 
 class Wire(Protocol):

@@ -56,6 +56,8 @@ class Scan:
     """The reads that failed for another reason than a permission."""
     subject: str = ""
     """The words for what was examined, if that is no namespace or cluster."""
+    invalid: list[Ref] = field(default_factory=list)
+    """The objects of manifests that the API server rejects as invalid."""
 
     @property
     def ok(self) -> bool:

@@ -56,6 +56,8 @@ def check_manifests(origin: WhyOptions | Path | None, question: Question, files:
     except (CloneError, WhyError, StatusError) as error:
         raise CommandError(hide_credentials(str(error))) from error
     scan.notes += map(hide_credentials, notes)
+    invalid = {(each.kind, each.namespace, each.name) for each in scan.invalid}
+    fits = [each for each in fits if not (each.ok and (each.kind, each.namespace, each.name) in invalid)]
     return Response(fits, rehearsal=scan)
 
 

@@ -162,7 +162,8 @@ def print_response(
             response = ask_dump(dump, question) if dump else ask_cluster(options, question)
     except BadArguments as error:
         raise click.UsageError(str(error)) from None
-    level = fail_on or ("unknown" if is_scan else "progressing" if exit_code else "never")
+    is_invalid = bool(response.rehearsal and response.rehearsal.invalid)
+    level = fail_on or ("unknown" if is_scan else "progressing" if exit_code or is_invalid else "never")
     if output == "json":
         print_json(response.document())
     elif output == "junit" and isinstance(scan := response.rehearsal or response.result, Scan):

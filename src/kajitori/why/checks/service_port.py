@@ -1,5 +1,7 @@
-"""The pods of a Service do not listen on its targetPort. Without their sockets, the check uses their declared ports."""
+"""The pods of a Service do not listen on its targetPort. Without their sockets, the check uses the ports that they
+declare or are given."""
 
+import re
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
@@ -13,6 +15,7 @@ from kajitori.why.facts.containers import containers, port_number
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of
+from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.sockets import sockets_of
 from kajitori.why.facts.status import is_healthy, state_since, status_of
 from kajitori.why.gate.risks import Risk
@@ -109,6 +112,8 @@ async def _check_port(
         return Finding("mixed", about, evidence, is_latent=number is None)
     main = {each for each in actual if not _is_auxiliary(each, declared)}
     if number and not is_seen:
+        if await _is_given(pod, number, view):
+            return None
         return Finding("undeclared", about, evidence, state="unknown", is_latent=not main, risk=Risk.UNCONFIRMED)
     if number and not actual and not (sockets and sockets.local):
         return await _explain_silence(pod, Finding("silent", about, evidence, root=workload), view)
@@ -116,6 +121,18 @@ async def _check_port(
     is_clear = len(main) == len(ports) == len(tops) == 1 and not {number, *main} <= own
     commands = patch(service, partial(_set, index, "targetPort", min(main))) if is_clear else []
     return Finding("closed" if number else "unnamed", about, evidence, commands, risk=None if is_clear else Risk.GUESS)
+
+
+async def _is_given(pod: Object, number: int, view: View) -> bool:
+    """Whether a container gets this port in its arguments, variables, files or probes, which need not be declared. A
+    port after the name of another host does not count."""
+    own_port = re.compile(rf"""(?m)(?:^|[\s="',]|(?:^|[\s="'/+*]|0\.0\.0\.0|\]|\)):){number}(?![\w.])""")
+    for container in containers(pod):
+        probes = (container.spec.get(f"{name}Probe") or {} for name in ("liveness", "readiness", "startup"))
+        probed = [action.get("port") for probe in probes for action in probe.values() if isinstance(action, dict)]
+        if number in probed or own_port.search(await read_program(container, view)):
+            return True
+    return False
 
 
 async def _explain_silence(pod: Object, finding: Finding, view: View) -> Finding:

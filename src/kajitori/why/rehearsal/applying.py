@@ -4,10 +4,11 @@ import copy
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 import orjson
 
-from kajitori.api.errors import Invalid, StatusError
+from kajitori.api.errors import BadRequest, Invalid, StatusError
 from kajitori.api.kinds import apiextensions, apiregistration, autoscaling, batch, core
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
 from kajitori.api.registry import BUILT_IN_GROUPS
@@ -15,13 +16,21 @@ from kajitori.api.resource import Resource
 from kajitori.client.discovery import discover
 from kajitori.client.interface import Client
 from kajitori.client.verbs import error_of
-from kajitori.client.wire import WireResponse
+from kajitori.client.wire import WireResponse, warnings_in
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.services import WEBHOOKS
 from kajitori.why.kinds import has_pod_spec, is_a
 from kajitori.why.rehearsal.sources import Manifest
 
 _SET_BY_SERVER = ("uid", "resourceVersion", "managedFields", "ownerReferences")
+
+
+class Rejection(NamedTuple):
+    ref: Ref
+    manifest: Manifest
+    error: str
+    is_invalid: bool = True
+    """False if a policy or a quota has rejected it, so that another cluster may accept it."""
 
 
 @dataclass(slots=True)
@@ -32,7 +41,10 @@ class Applier:
     namespace: str
     replicas_max: int
     applied: dict[Ref, Manifest] = field(default_factory=dict)
-    rejected: list[tuple[Ref, Manifest, str]] = field(default_factory=list)
+    rejected: list[Rejection] = field(default_factory=list)
+    without_crd: dict[Ref, Manifest] = field(default_factory=dict)
+    warnings: dict[Ref, list[str]] = field(default_factory=dict)
+    """Those of the API server about the objects that it has accepted."""
     left_out: dict[str, list[Ref]] = field(default_factory=dict)
 
     def leave_out(self, reason: str, ref: Ref) -> None:
@@ -49,9 +61,10 @@ class Applier:
                 await self._apply(each, resource)
             elif "." not in ref.group or ref.group in BUILT_IN_GROUPS:
                 hint = f"; it has {', '.join(others)}" if others else ""
-                self.rejected.append((ref, each, f'the server has no kind {ref.kind} in "{version}"{hint}'))
+                self.rejected.append(Rejection(ref, each, f'the server has no kind {ref.kind} in "{version}"{hint}'))
             else:
                 self.leave_out("their CRD is missing", ref)
+                self.without_crd[ref._replace(namespace=ref.namespace or self.namespace)] = each
 
     async def _apply(self, manifest: Manifest, resource: Resource) -> None:
         obj = copy.deepcopy(manifest.obj)
@@ -67,13 +80,13 @@ class Applier:
             try:
                 stored = await self._write(resource, obj, validation)
             except StatusError as error:
-                errors.append(error.message)
+                errors.append(error)
                 continue
             self.applied[ref] = manifest
             if is_a(stored, batch.CRON_JOB):
                 await self._start_job(stored)
             break
-        self.rejected += [(ref, manifest, each) for each in errors[:1]]
+        self.rejected += [Rejection(ref, manifest, each.message, _is_invalid(each)) for each in errors[:1]]
 
     async def _write(self, resource: Resource, obj: Object, validation: str) -> Object:
         """An existing object is replaced, so that removed fields go. If the server has set some, it is merged."""
@@ -85,6 +98,7 @@ class Applier:
             )
             if code >= 300:
                 raise error_of(WireResponse(code, headers, body))
+            self.warnings[Ref.to(resource, name_of(obj), namespace_of(obj))] = warnings_in(headers)
             return dict(orjson.loads(body))
 
         if not await self._exists(resource, obj):
@@ -122,7 +136,12 @@ class Applier:
         try:
             await self.client.create(batch.JOB, job, namespace_of(cron_job))
         except StatusError as error:
-            self.rejected.append((Ref.of(cron_job), self.applied[Ref.of(cron_job)], error.message))
+            ref = Ref.of(cron_job)
+            self.rejected.append(Rejection(ref, self.applied[ref], error.message, _is_invalid(error)))
+
+
+def _is_invalid(error: StatusError) -> bool:
+    return isinstance(error, BadRequest | Invalid) and "AdmissionPolicy" not in error.message
 
 
 def _disconnect(obj: Object) -> None:

@@ -1,18 +1,22 @@
 """Decides which findings of the simulated cluster would also hold in a real one, and finds their lines. Pure."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from kajitori.api.kinds import rbac
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, labels_of
+from kajitori.why.check import checks_for
 from kajitori.why.explanation import Cause, Explanation, Ref
 from kajitori.why.facts.names import closest
-from kajitori.why.kinds import is_a, is_custom
+from kajitori.why.facts.services import selector_of
+from kajitori.why.kinds import has_pod_spec, is_a
 from kajitori.why.masking import Mask
-from kajitori.why.rehearsal.applying import Applier
-from kajitori.why.rehearsal.sources import Manifest
+from kajitori.why.rehearsal.applying import Applier, Rejection
+from kajitori.why.rehearsal.custom_resources import derived_prefixes
 from kajitori.why.rehearsal.stand_ins import WasRead, is_granted
+from kajitori.why.repairs import template_of
 
 OF_MANIFESTS = frozenset(
     {
@@ -21,6 +25,7 @@ OF_MANIFESTS = frozenset(
         *("ingress-conflict/taken", "memory-unit", "missing-claim", "missing-reference", "mounted-file/sub_path"),
         *("role-binding", "service-port", "service-selector/similar", "service-selector/partial"),
         *("service-selector/no_pods", "service-selector/elsewhere"),
+        *("governing-service/other", "monitor-port", "role-rule"),
     }
 )
 """The checks, or cases, that need nothing but objects."""
@@ -45,7 +50,10 @@ class Judge:
         self._applier, self._was_read = applier, was_read
         self._decidable = OF_MANIFESTS | OF_THE_CLUSTER if was_read else OF_MANIFESTS
         self._namespaces = {"", *(each.namespace for each in applier.applied)} - {"kube-system"}
-        self._custom_names = {name_of(each) for each in objects if is_custom(Ref.of(each).group)}
+        self._prefixes = derived_prefixes(objects)
+        self._manifests = applier.applied | applier.without_crd
+        self._absent = {each.ref: each.manifest.obj for each in applier.rejected if each.ref not in applier.applied}
+        """The objects that were rejected. Those that refer to them are not at fault."""
         self._may_end = {
             "partial": is_granted(objects, "pods", "create", "patch", "update"),
             "no_pods": is_granted(objects, "pods", "create"),
@@ -59,16 +67,32 @@ class Judge:
         """A copy with only the causes that count. Objects that were there before have none."""
         subject, causes = Ref.of(found.objects[-1]) if found.objects else None, []
         for cause in found.causes:
-            if subject is None or subject not in self._applier.applied or cause.is_symptom:
+            if subject is None or subject not in self._manifests or cause.is_symptom:
+                continue
+            if any(self._refers_to(cause, subject, each) for each in self._absent):
                 continue
             if self._counts(cause, subject):
                 causes.append(self._place(cause, subject))
             else:
-                self._applier.leave_out(f"[{cause.check}] depends on a controller or on the real cluster", subject)
+                reason = f"a controller or the real cluster may resolve what [{cause.check}] found ({cause.message})"
+                self._applier.leave_out(reason, subject)
         has_gap = found.state == "unknown" and not found.root_causes()
         children = list(map(self.judge, found.children))
         notes, state = (found.notes, found.state) if has_gap else ([], "healthy")
         return replace(found, causes=causes, children=children, notes=notes, state=state)
+
+    def _refers_to(self, cause: Cause, subject: Ref, rejected: Ref) -> bool:
+        """Whether the cause is only that the rejected object does not exist."""
+        about = cause.parameters
+        if rejected == cause.root:
+            return True
+        if cause.check == "service-selector":
+            with suppress(LookupError, TypeError, AttributeError):  # it may have been rejected as malformed
+                workload, selector = self._absent[rejected], selector_of(self._manifests[subject].obj)
+                is_selected = has_pod_spec(workload) and selector.items() <= labels_of(template_of(workload)).items()
+                return is_selected and rejected.namespace == subject.namespace
+        is_named = rejected.name in (about.get("name"), about.get("role")) and f"{rejected.kind} " in cause.message
+        return is_named and rejected.namespace in ("", about.get("named"), subject.namespace)
 
     def _counts(self, cause: Cause, subject: Ref) -> bool:
         if cause.state == "progressing" or not {cause.check, f"{cause.check}/{cause.case}"} & self._decidable:
@@ -81,19 +105,30 @@ class Judge:
             return False
         is_outside = about.get("named", (cause.root or subject).namespace) not in self._namespaces
         names = {about.get("name", ""), *re.findall(r"=([^,]+)", about.get("unmet") or about.get("selector", ""))}
-        is_of_operator = any(f"{name}-".startswith(f"{each}-") for name in names for each in self._custom_names)
+        is_of_operator = any(f"{name}-".startswith(self._prefixes) for name in names)
         return not (is_outside or is_of_operator or self._may_end.get(cause.case))
 
     def _place(self, cause: Cause, subject: Ref) -> Cause:
         root = cause.root or subject
+        if root in self._manifests and cause.check in (each.id for each in checks_for(root.group, root.kind)):
+            subject = root  # the check finds it there too, and it is one finding only if it has one location
         is_known = self._was_read and self._was_read(root[:2], root.namespace)
         words = [cause.parameters.get(each, "") for each in (cause.case, *_NAMING)]
         words += [root.name] if root != subject else cause.parameters.keys() & {"selector"}
         state = "unknown" if cause.case in _ABSENCES and not is_known else cause.state
-        return replace(cause, state=state, risk="", owner="", location=self._applier.applied[subject].locate(words))
+        return replace(cause, state=state, risk="", owner="", location=self._manifests[subject].locate(words))
 
 
-def explain_rejection(ref: Ref, manifest: Manifest, error: str) -> Explanation:
+def describe_warnings(applier: Applier) -> Iterator[str]:
+    """The warnings of the API server, each with its object and its file."""
+    for ref, manifest in applier.applied.items():
+        for warning in applier.warnings.get(ref, ()):
+            text = Mask().with_values_of(manifest.obj).hide(warning)
+            yield f"the API server warns about {ref} at {manifest.locate()}: {text.rstrip('.')}"
+
+
+def explain_rejection(rejection: Rejection) -> Explanation:
+    ref, manifest, error, _ = rejection
     fields = re.findall(r'(\w+)(?:\[\w+\])?(?:: [A-Z]| of type)|field "[^"]*?(\w+)"', error)
     values = re.findall(r'(?:value:|found:| in) "([^"]+)"', error)
     location = manifest.locate([*values[:1], *map("".join, fields)])

@@ -9,6 +9,7 @@ from kajitori.api.kinds import apiextensions, core
 from kajitori.api.meta import name_of, namespace_of
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
+from kajitori.why.check import checks_for
 from kajitori.why.examination import Examination
 from kajitori.why.explanation import WhyError
 from kajitori.why.facts.names import listed
@@ -16,7 +17,7 @@ from kajitori.why.facts.scheduling import is_unscheduled
 from kajitori.why.filters import Criteria, Matcher
 from kajitori.why.kinds import has_pod_spec, is_a
 from kajitori.why.rehearsal.applying import Applier
-from kajitori.why.rehearsal.judging import Judge, explain_rejection
+from kajitori.why.rehearsal.judging import Judge, describe_warnings, explain_rejection
 from kajitori.why.rehearsal.sources import Manifest
 from kajitori.why.rehearsal.stand_ins import WasRead, add_stand_ins
 from kajitori.why.scan import Scan, group_findings
@@ -48,15 +49,23 @@ async def rehearse(
     view = View(stage.client, stage.clock, kubectl=())
     view.is_offline = True
     view.has_programs = False
-    examination, found = Examination(view), [explain_rejection(*each) for each in applier.rejected]
+    examination, found = Examination(view), [explain_rejection(each) for each in applier.rejected]
     judge = Judge([each.obj for each in manifests], applier, stage.was_read)
     for ref in applier.applied:
         resource = await view.kind(ref.group, ref.kind)
         if resource and (obj := await view.get(resource, ref.name, ref.namespace)):
             found.append(judge.judge(await examination.explain(obj)))
-    view.notes = [_RUNNING, *(f"not checked, because {why}: {listed(refs)}" for why, refs in applier.left_out.items())]
+    for ref, manifest in applier.without_crd.items():
+        if any(each.kinds for each in checks_for(ref.group, ref.kind)):  # a check that knows the kind needs no CRD
+            metadata = {"name": ref.name, "namespace": ref.namespace, "uid": str(ref)}
+            found.append(judge.judge(await examination.explain({**manifest.obj, "metadata": metadata})))
+    view.notes = [*describe_warnings(applier), _RUNNING]
+    view.notes += [f"not checked, because {why}: {listed(refs)}" for why, refs in applier.left_out.items()]
     selecting, ignoring = Matcher(select, await view.kinds()), Matcher(ignore, await view.kinds())
-    return replace(group_findings(found, view, "", selecting, ignoring), subject="the manifests")
+    scan = group_findings(found, view, "", selecting, ignoring)
+    reported = {each.cause.root for each in scan.findings if each.cause.reason == "Rejected"}
+    invalid = [each.ref for each in applier.rejected if each.is_invalid and each.ref in reported]
+    return replace(scan, subject="the manifests", invalid=invalid)
 
 
 async def _run(manifests: Sequence[Manifest], namespace: str, stage: Stage) -> Applier:

@@ -16,8 +16,9 @@ from kajitori.api.resource import Resource
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import is_typo
 from kajitori.why.facts.references import references_of
-from kajitori.why.kinds import has_pod_spec, is_a, is_custom
+from kajitori.why.kinds import has_pod_spec, is_a
 from kajitori.why.rehearsal.applying import Applier
+from kajitori.why.rehearsal.custom_resources import could_create, derived_prefixes
 from kajitori.why.repairs import template_of
 from kajitori.why.view import View
 
@@ -39,7 +40,7 @@ async def add_stand_ins(objects: Sequence[Object], applier: Applier, was_read: W
                     map(str, keys)
                 )
             mentioned.update(re.findall(r"[\w.-]+", json.dumps(_find_instructions(obj))))
-    owners = tuple(f"{name_of(each)}-" for each in objects if is_custom(Ref.of(each).group))
+    owners = derived_prefixes(objects)
     view, added = View(applier.client), []
     for (resource, ref), wanted in needs.items():
         names = list(map(name_of, await view.some(resource, ref.namespace)))
@@ -72,7 +73,7 @@ def _find_needs(obj: Object) -> Iterator[tuple[Resource, str, list[str]]]:
 
 def _find_instructions(obj: Object) -> object:
     """The places where a program is given the name of an object to create."""
-    if is_custom(Ref.of(obj).group):
+    if could_create(obj):
         return name_of(obj), obj.get("spec")
     every = containers_of(template_of(obj)["spec"]) if has_pod_spec(obj) else ()
     commands = [(each.get("command"), each.get("args")) for each in every] if obj["kind"] == "Job" else []

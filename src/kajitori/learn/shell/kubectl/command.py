@@ -17,7 +17,7 @@ from kajitori.api.values.go_text import quoted
 from kajitori.client.discovery import discover
 from kajitori.client.kinds import named
 from kajitori.client.verbs import error_of
-from kajitori.client.wire import WireResponse, lines, read_all
+from kajitori.client.wire import WireResponse, lines, read_all, warnings_in
 from kajitori.kit.clock import within
 from kajitori.learn.shell.call import Call
 from kajitori.learn.shell.flags import Flags
@@ -29,7 +29,6 @@ from kajitori.learn.shell.suggestions import suggest
 
 STRATEGIC, MERGE = "application/strategic-merge-patch+json", "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
-_WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 _DRY_RUNS = {"none": "", "false": "", "true": "client", "client": "client", "server": "server"}
 _VALIDATIONS = {"true": "Strict", "strict": "Strict", "warn": "Warn", "false": "Ignore", "ignore": "Ignore"}
 _SUFFIXES = {"": "", "client": " (dry run)", "server": " (server dry run)"}
@@ -176,8 +175,8 @@ class Kubectl:
 
     async def _request(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> Object:
         response = await self.connection.request(method, target, body, headers)
-        for text in _WARNING.findall(response.headers.get("warning", "")):
-            self.warn(re.sub(r"\\(.)", r"\1", text))
+        for text in warnings_in(response.headers):
+            self.warn(text)
         if not 200 <= response.status < 300:
             raise error_of(response)
         document: Object = orjson.loads(response.body)
