@@ -48,6 +48,7 @@ SECTIONS = {
         "join": "joining",
     },
     "Maintenance": {
+        "rolling": "rolling",
         "backup": "backup",
         "restore": "backup",
         "certificates": "certificates",

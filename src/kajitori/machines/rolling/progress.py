@@ -1,0 +1,167 @@
+"""The lock and the memory of a rolling run: one Lease, which exists from its start until it has finished.
+
+The run that the Lease names as its holder renews it. Another run takes it over when it has been released, or has not
+changed for its duration by that run's own clock. Unlike a leader election, a run does not give up when it cannot renew:
+the API may be down because of its own command. Instead, it writes the Lease before each command, which fails if another
+run has taken over. That one continues with the same machine, so two machines are never down at once.
+"""
+
+import asyncio
+import hashlib
+import json
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field
+from typing import Literal
+
+from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.meta import Object, annotations_of
+from kajitori.api.times import micro_timestamp
+from kajitori.client.interface import Client, Disconnected
+from kajitori.kit.clock import Clock, within
+from kajitori.kit.console import progress as report
+from kajitori.kit.errors import CommandError
+from kajitori.kit.terminal import printable
+from kajitori.machines.rolling.plan import RollingOptions
+
+NAME, NAMESPACE = "kajitori-rolling", "kube-system"
+DURATION_S, RENEW_S = 30, 5.0
+_PROGRESS = "kajitori.io/progress"
+
+Phase = Literal["preparing", "running", "returning", "failed"]
+
+
+@dataclass(slots=True)
+class Turn:
+    """The machine that a run has begun, with its state before the command."""
+
+    machine: str
+    unready: dict[str, int]
+    """The result of `Workloads.count_unready`."""
+    phase: Phase = "preparing"
+    """Its command has not started, may be running, has succeeded, or has failed."""
+    boot_id: str = ""
+    version: str = ""
+
+
+@dataclass(slots=True)
+class Progress:
+    """`task` identifies the command. A command may contain a password, so it is a digest, and one that is too
+    short to confirm a guess."""
+
+    task: str
+    done: list[str] = field(default_factory=list)
+    turn: Turn | None = None
+
+
+def task_of(options: RollingOptions) -> str:
+    return hashlib.sha256(json.dumps(options.command).encode()).hexdigest()[:6]
+
+
+def continued(stored: Progress | None, options: RollingOptions) -> Progress:
+    """The progress with which a run begins. Raises CommandError if another command is halfway through."""
+    task = task_of(options)
+    if stored is None:
+        return Progress(task)
+    if stored.task == task and not options.start_over:
+        return stored
+    if stored.done and not options.start_over:
+        raise CommandError(
+            f"a run with another command has finished only {printable(', '.join(stored.done))}: repeat that command to "
+            "continue it, or add --start-over"
+        )
+    # The machine that was begun may still be cordoned or down, so it stays the first.
+    return Progress(task, turn=stored.turn and Turn(stored.turn.machine, stored.turn.unready))
+
+
+def progress_in(lease: Object) -> Progress:
+    """Raises CommandError."""
+    try:
+        document = json.loads(annotations_of(lease)[_PROGRESS])
+        turn = document["turn"] and Turn(**document["turn"])
+        return Progress(document["task"], list(map(str, document["done"])), turn)
+    except (LookupError, TypeError, ValueError) as error:
+        raise CommandError(
+            f"the Lease {NAME} has no readable progress: delete it with `kubectl -n {NAMESPACE} delete lease {NAME}`"
+        ) from error
+
+
+async def read_lease(client: Client) -> Object | None:
+    with suppress(NotFound):
+        return await client.get(LEASE, NAME, NAMESPACE)
+    return None
+
+
+def holder_of(lease: Object | None) -> str:
+    return printable((lease or {}).get("spec", {}).get("holderIdentity") or "")
+
+
+class RunLock:
+    """`identity` is unique for each run. Requests raise StatusError and Disconnected."""
+
+    def __init__(self, client: Client, clock: Clock, identity: str) -> None:
+        self._client = client
+        self._clock = clock
+        self._identity = identity
+        self._writing = asyncio.Lock()
+
+    async def acquire(self, options: RollingOptions) -> Progress:
+        """Raises CommandError if another run is active."""
+        lease = await read_lease(self._client)
+        if holder_of(lease):
+            lease = await self._await_expiry(lease)
+        progress = continued(progress_in(lease) if lease else None, options)
+        try:
+            if lease is None:
+                new = {"apiVersion": LEASE.api_version, "kind": LEASE.kind, "metadata": {"name": NAME}}
+                await self._client.create(LEASE, self._filled(new, progress, self._identity), NAMESPACE)
+            else:
+                await self._client.update(LEASE, self._filled(lease, progress, self._identity))
+        except (AlreadyExists, Conflict) as error:
+            raise CommandError("another rolling run has just started: wait until it has ended") from error
+        return progress
+
+    async def _await_expiry(self, held: Object | None) -> Object | None:
+        report(f"waiting up to {DURATION_S} s to see whether the run of {holder_of(held)} is still active")
+        for _ in range(DURATION_S):
+            await self._clock.sleep(1.0)
+            lease = await read_lease(self._client)
+            if not holder_of(lease):
+                return lease
+            if lease != held:
+                raise CommandError(
+                    f"another rolling run is active, that of {holder_of(lease)}: wait until it has ended"
+                )
+        return held
+
+    async def save(self, progress: Progress) -> None:
+        """Raises CommandError if this run no longer has the lock."""
+        async with self._writing:
+            await self._client.update(LEASE, self._filled(await self._read_own(), progress, self._identity))
+
+    async def keep(self, progress: Progress) -> None:
+        """Renews the lock until cancelled. Its loss must not end a command halfway, so only the next `save` fails."""
+        while True:
+            await self._clock.sleep(RENEW_S)
+            with suppress(StatusError, Disconnected, TimeoutError, CommandError):
+                await within(self._clock, RENEW_S, self.save(progress))
+
+    async def release(self, progress: Progress, *, is_finished: bool) -> None:
+        """Keeps the progress of an unfinished run. Raises CommandError if this run no longer has the lock."""
+        lease = await self._read_own()
+        if is_finished or not (progress.done or progress.turn):
+            await self._client.delete(LEASE, NAME, NAMESPACE, resource_version=lease["metadata"]["resourceVersion"])
+        else:
+            await self._client.update(LEASE, self._filled(lease, progress, holder=""))
+
+    async def _read_own(self) -> Object:
+        lease = await read_lease(self._client)
+        if lease is None or holder_of(lease) != self._identity:
+            raise CommandError(f"this run has lost its lock, the Lease {NAME}, to {holder_of(lease) or 'another run'}")
+        return lease
+
+    def _filled(self, lease: Object, progress: Progress, holder: str) -> Object:
+        metadata = {**lease["metadata"], "annotations": {_PROGRESS: json.dumps(asdict(progress))}}
+        renewed = micro_timestamp(self._clock.now())
+        spec = {"holderIdentity": holder, "leaseDurationSeconds": DURATION_S, "renewTime": renewed}
+        return {**lease, "metadata": metadata, "spec": spec}
