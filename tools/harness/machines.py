@@ -252,6 +252,13 @@ class Machine:
         (self.disk / "machine-id").write_text(f"{uuid4().hex}\n")
         self.boot()
 
+    def reboot(self) -> None:
+        """Kill and boot the machine, and give it a boot ID of its own: otherwise it has that of the host."""
+        self.kill()
+        self.boot()
+        (self.disk / "boot-id").write_text(f"{uuid4()}\n")
+        self.run("mount", "--bind", str(self.disk / "boot-id"), "/proc/sys/kernel/random/boot_id")
+
     def mute(self) -> None:
         """Drop everything that the machine sends, while it still hears all others."""
         chain = f"chain incoming {{ type filter hook ingress device port-{self.name} priority 0; policy drop; }};"

@@ -1,6 +1,7 @@
 """Types the commands of docs/tutorials/four-machines.md."""
 
 import json
+import os
 import re
 from pathlib import Path
 
@@ -9,7 +10,8 @@ import pytest
 from kajitori import __version__
 from tests.e2e.test_upgrade_machines import release_before
 from tests.support.cluster.releases import Release, containers, versions
-from tests.support.cluster.workstation import Workstation
+from tests.support.cluster.steady_load import steady_load
+from tests.support.cluster.workstation import Workstation, rebooting
 from tools.harness.cluster import ROOT, eventually
 from tools.harness.machines import Laboratory
 
@@ -17,6 +19,16 @@ pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 
 PAGE = (ROOT / "docs/tutorials/four-machines.md").read_text()
 NAMES = ("node-1", "server-2", "server-3", "worker")
+REPLICATED = """
+kubectl -n notes get deployment web -o json | sed 's/"app": "web"/"app": "steady"/; s/"name": "web"/"name": "steady"/
+  s,/readyz,/healthz,' | kubectl create -f -
+kubectl -n notes expose deployment steady --port 80 --target-port http
+kubectl -n notes create ingress steady --rule 'steady.test/*=steady:80'
+kubectl -n notes create poddisruptionbudget steady --selector app=steady --max-unavailable 1
+kubectl -n notes rollout status deployment/steady --timeout 300s
+curl -fsS --retry 20 --retry-delay 1 -H 'Host: steady.test' http://192.168.10.100/whoami
+"""
+"""A copy of the web server that stays ready without the database, which has only one replica."""
 
 
 def blocks(language: str, text: str) -> list[str]:
@@ -29,8 +41,9 @@ def test_notes_survive_a_lost_server_an_upgrade_and_a_rebuild(lab: Laboratory, t
     first, second = lab["a1"], lab["a2"]
     for machine in machines.values():
         machine.add_uplink()
-    Release(tmp_path / "before", release_before(__version__))
-    shell = Workstation(lab, machines, tmp_path, tmp_path / "before")
+    if not (earlier := os.environ.get("KAJITORI_UPGRADE_FROM")):
+        Release(earlier := tmp_path / "before", release_before(__version__))
+    shell = Workstation(lab, machines, tmp_path, Path(earlier))
 
     printed = shell.type(scripts.pop("Create the cluster"))
     shell.type(scripts.pop("Deploy the application"))
@@ -43,12 +56,18 @@ def test_notes_survive_a_lost_server_an_upgrade_and_a_rebuild(lab: Laboratory, t
     first.reinstall()
     first.add_uplink()
     printed += shell.type(scripts.pop("Replace the server"))
-    assert all(text in printed for text in blocks("text", PAGE))
 
+    shell.type(REPLICATED)
     before = containers(second, "-n", "notes")
-    shell.type(scripts.pop("Upgrade"))
-    assert versions(second) == dict.fromkeys(NAMES, __version__)
-    assert containers(second, "-n", "notes") == before
+    with steady_load(lab, tmp_path / "kubeconfig", "192.168.10.100", "steady.test"):
+        shell.type(scripts.pop("Upgrade"))
+        assert versions(second) == dict.fromkeys(NAMES, __version__)
+        shell.type(scripts.pop("Change an option"))
+        assert containers(second, "-n", "notes") == before
+        with rebooting(machines, tmp_path):
+            printed += shell.type(scripts.pop("Reboot"))
+    assert all(text in printed for text in blocks("text", PAGE))
+    shell.type("kubectl -n notes delete deployment/steady")
     eventually(
         lambda: sum("192.168.10.100/" in each.run("ip", "address").stdout for each in machines.values()) == 1,
         "one server holds the virtual IP",

@@ -4,7 +4,7 @@
 
 Each address has two clients: one keeps its connection, the other makes a new one for each request. The output is a JSON
 document with the number of responses and the description of each failure, by address, and the longest time that a
-response took.
+response took. `responded` has the time of each response, and `failed` the time at which each failed request began.
 """
 
 import http.client
@@ -14,6 +14,8 @@ import threading
 import time
 
 PAUSE_S, LIMIT_S = 0.02, 30.0
+RESPONDED: list[float] = []
+FAILED: list[float] = []
 
 
 def ask(
@@ -28,11 +30,14 @@ def ask(
             text = response.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as error:
             lost.append(f"{time.strftime('%H:%M:%S')} {error!r}")
+            FAILED.append(began_s)
             connection.close()
             continue
         if response.status == http.client.OK:
             served.append(time.monotonic() - began_s)
+            RESPONDED.append(time.monotonic())
         else:
+            FAILED.append(began_s)
             lost.append(f"{time.strftime('%H:%M:%S')} {response.status} {text[:100]}")
         if not keeps:
             connection.close()
@@ -57,7 +62,8 @@ def main(host: str, path: str, *addresses: str) -> None:
     counts = {address: len(responses) for address, responses in served.items()}
     slowest_s = max((time_s for times in served.values() for time_s in times), default=0.0)
     failures = {each: found for each, found in lost.items() if found}
-    print(json.dumps({"served": counts, "lost": failures, "slowest_s": slowest_s}))  # noqa: T201
+    times = {"responded": sorted(RESPONDED), "failed": FAILED}
+    print(json.dumps({"served": counts, "lost": failures, "slowest_s": slowest_s, **times}))  # noqa: T201
 
 
 if __name__ == "__main__":
