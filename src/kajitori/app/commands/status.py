@@ -25,7 +25,7 @@ from kajitori.cluster.datadir.data_dir import full_disk
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
-from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, require_record
+from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, require_record, require_server
 from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
 from kajitori.cluster.host.saturation import describe_saturation, find_saturated
@@ -37,9 +37,10 @@ from kajitori.kit.errors import CommandError
 RESPONSE_LIMIT_S = 5.0
 
 
-def cluster_status(data_dir: Path) -> ClusterStatus:
+def cluster_status(data_dir: Path, *, needs_server: bool = False) -> ClusterStatus:
+    """Only a server knows the other machines. Raises CommandError."""
     layout = Layout(data_dir)
-    record = require_record(layout)
+    record = require_server(layout) if needs_server else require_record(layout)
     running = is_running(layout)
     names = [component.name for component in components_of(record)]
     if workers := workers_of(record):

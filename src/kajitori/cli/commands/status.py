@@ -32,16 +32,11 @@ def status(data_dir: Path, judges_all: bool, output: str) -> None:
     """
     enter_sandbox(data_dir)
     from kajitori.app.commands.status import cluster_status
-    from kajitori.cluster.datadir.layout import Layout
-    from kajitori.cluster.datadir.record import require_server
 
-    if judges_all:
-        require_server(Layout(data_dir))
-    found = cluster_status(data_dir)
+    found = cluster_status(data_dir, needs_server=judges_all)
     if output == "json":
-        print_json(
-            asdict(found) | {"healthy": found.healthy} | ({"all_healthy": found.all_healthy} if judges_all else {})
-        )
+        verdicts = {"all_healthy": found.all_healthy} if judges_all else {}
+        print_json({**asdict(found), "healthy": found.healthy, **verdicts})
     else:
         _print_status(found)
         _print_machines(found, even_one=judges_all)

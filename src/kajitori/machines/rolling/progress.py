@@ -15,7 +15,7 @@ from typing import Literal
 
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.kinds.coordination import LEASE
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import Object, annotations_of, uid_of
 from kajitori.api.times import micro_timestamp
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock, within
@@ -150,7 +150,8 @@ class RunLock:
         """Keeps the progress of an unfinished run. Raises CommandError if this run no longer has the lock."""
         lease = await self._read_own()
         if is_finished or not (progress.done or progress.turn):
-            await self._client.delete(LEASE, NAME, NAMESPACE, resource_version=lease["metadata"]["resourceVersion"])
+            revision = lease["metadata"]["resourceVersion"]
+            await self._client.delete(LEASE, NAME, NAMESPACE, uid=uid_of(lease), resource_version=revision)
         else:
             await self._client.update(LEASE, self._filled(lease, progress, holder=""))
 
