@@ -66,6 +66,8 @@ def with_chosen_address(record: ClusterRecord, servers: Sequence[str] = (), aske
 
     `servers` are those of `choose_address`. One of `asked`, also HOST:PORT, must accept a connection before the machine
     changes its interface. Raises CommandError if none does, or if nothing matches --node-ip."""
+    if not record.nodes:
+        return record.with_address("")
     interfaces = {each.ip: each.interface for each in _candidates(record)}
     address = choose_address(record, servers)
     if record.node_ip or not record.interface:

@@ -30,7 +30,7 @@ from kajitori.machines.survey import read_survey
 
 HEALTH_LIMIT_S = 120.0
 """How long a run waits for a cluster that is unhealthy for a reason of its own."""
-CLEAN_UP_LIMIT_S = 10.0
+BRIEF_S = 10.0
 SSH_DISCONNECTED = 255
 """The exit code of ssh when a reboot cuts its connection."""
 _PHASES: dict[Phase, str] = {
@@ -190,8 +190,13 @@ class RollingRun:
     async def _run_command(self, turn: Turn, lock: RunLock, execute: Execute) -> None:
         machine = self._machine(turn.machine)
         command = plan.command_for(machine, self._options.command)
+        phase_before = turn.phase
         turn.phase, turn.boot_id, turn.version = "running", machine.boot_id, machine.version
-        await self._save(lock)
+        try:  # only briefly: after a longer outage of the API, the check of the cluster's health would be out of date
+            await wait_until(partial(lock.save, self._progress), self._clock, goal="the API server", limit_s=BRIEF_S)
+        except CommandError:
+            turn.phase = phase_before
+            raise
         report(f"  running {shlex.join(command)}")
         try:
             code = await execute(command)
@@ -257,6 +262,6 @@ class RollingRun:
     async def _clean_up(self, step: Check) -> bool:
         """Returns whether it succeeded. Its failure must not hide the one that has ended the run."""
         with suppress(CommandError):
-            await wait_until(step, self._clock, goal="the API server", limit_s=CLEAN_UP_LIMIT_S)
+            await wait_until(step, self._clock, goal="the API server", limit_s=BRIEF_S)
             return True
         return False

@@ -58,7 +58,7 @@ async def _compare(view: View) -> _Comparison:
 
 
 async def _read(view: View) -> Survey:
-    nodes = [each for each in await view.all(core.NODE) if SIMULATED not in labels_of(each)]
+    nodes = [each for each in await view.some(core.NODE) if SIMULATED not in labels_of(each)]
     if view.is_offline:
         return build_survey(nodes, None, (), view.now_s)
     try:
