@@ -18,7 +18,7 @@ from kajitori.app.settings.secure_defaults import confined
 from kajitori.app.wiring.version_skew import reject_distant_server
 from kajitori.client.http import DirectClient
 from kajitori.client.interface import Client, Disconnected
-from kajitori.client.kubeconfig import read_kubeconfig
+from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.cluster.credentials.prepare import forget_cas, prepare
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backups import claim_new_directory
@@ -32,6 +32,7 @@ from kajitori.kit.clock import Clock, SystemClock, within
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
 from kajitori.machines.comparison import compare_members
+from kajitori.machines.model import Survey
 from kajitori.machines.survey import read_survey
 
 SURVEY_LIMIT_S = 10.0
@@ -62,7 +63,7 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
         write_servers(layout.servers, servers)
         prepare(layout, record, time.time())
         if record.runs_etcd:
-            asyncio.run(_warn_of_missing_members(layout, record, servers[0], clock))
+            asyncio.run(_warn_of_missing_members(layout, record, options.server, clock))
             asyncio.run(take_part(layout, record, clock, keys.members))
         # Only now is this machine a server: an attempt that failed before is simply repeated.
         write_record(layout, record)
@@ -83,14 +84,10 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
 
 async def _warn_of_missing_members(layout: Layout, record: ClusterRecord, server: str, clock: Clock) -> None:
     """etcd accepts no new member while one is down, so the join would wait without saying for which."""
-    access = replace(read_kubeconfig(layout.kubeconfig), server=f"https://{server}", tls_server_name=CERTIFIED)
-    client = DirectClient(access, clock)
     try:
-        survey = await within(clock, SURVEY_LIMIT_S, read_survey(client, clock))
-    except (StatusError, Disconnected, TimeoutError):
-        return  # etcd itself decides
-    finally:
-        await client.close()
+        survey = await within(clock, SURVEY_LIMIT_S, _survey_at(layout, server, clock))
+    except (KubeconfigError, StatusError, Disconnected, TimeoutError):
+        return  # only the warnings are lost
     own = member_name(record)  # this machine replaces the member of its name
     for disagreement in compare_members(survey):
         if disagreement.subject != own:
@@ -98,3 +95,12 @@ async def _warn_of_missing_members(layout: Layout, record: ClusterRecord, server
     for name in (each.name for each in survey.servers if each.member and not each.member.responds):
         if name != own:
             warn(f"the server {name} is down: start it, or run `kajitori node remove {name}` on a server")
+
+
+async def _survey_at(layout: Layout, server: str, clock: Clock) -> Survey:
+    access = replace(read_kubeconfig(layout.kubeconfig), server=f"https://{server}", tls_server_name=CERTIFIED)
+    client = DirectClient(access, clock)
+    try:
+        return await read_survey(client, clock)
+    finally:
+        await client.close()
