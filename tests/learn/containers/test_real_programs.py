@@ -6,13 +6,13 @@ import pytest
 
 from kajitori.learn.containers.node.packages import NAMES
 from tests.support.course import learning
-from tools.compare.programs import PASSWORD, PROGRAMS, RECORDED, command_for, read_sections
+from tools.compare.programs import PASSWORD, RECORDED, command_for, read_programs, read_sections
 
 pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
-async def test_thirty_programs_have_the_real_output_and_exit_code():
-    programs, recorded, report = read_sections(PROGRAMS), read_sections(RECORDED), []
+async def test_the_programs_have_the_real_output_and_exit_code():
+    programs, recorded, report = read_programs(), read_sections(RECORDED), []
     assert programs.keys() == recorded.keys() and len(programs) >= 30
     async with learning() as learner:
         learner.shell.context.files.update(programs)
@@ -20,6 +20,7 @@ async def test_thirty_programs_have_the_real_output_and_exit_code():
         await learner.do(
             f"npm install {' '.join(NAMES)}; export PGHOST=127.0.0.1 PGUSER=postgres PGPASSWORD={PASSWORD}"
         )
+        await learner.do("(cd express4; npm install express@4)")
         for name, expected in recorded.items():
             result = await learner.enter(command_for(name))
             if result.out != expected or "playground" in result.err:

@@ -1,7 +1,7 @@
-"""Records what the real Node.js and PostgreSQL do with `programs.txt`, for the tests of the playground's engines.
+"""Records what the real Node.js and PostgreSQL do with `programs.txt` and `packages.txt`.
 
-The programs run in order, in one directory and one database. A result is the exit code and the standard output, and
-for psql also the errors.
+The tests of the playground's engines expect the same. The programs run in order, with one database. A result is the
+exit code and the standard output, and for psql also the errors.
 """
 
 import argparse
@@ -17,13 +17,21 @@ from tempfile import TemporaryDirectory
 
 from kajitori.app.playground.linking import installed_packages
 
-PROGRAMS, RECORDED = (Path(__file__).with_name(name) for name in ("programs.txt", "recorded.txt"))
+PROGRAMS, PACKAGES, RECORDED = (
+    Path(__file__).with_name(f"{name}.txt") for name in ("programs", "packages", "recorded")
+)
 PASSWORD = "example"
 
 
 def read_sections(path: Path) -> dict[str, str]:
     _, *parts = re.split(r"(?m)^## (.*)\n", path.read_text("utf-8"))
     return dict(zip(parts[::2], parts[1::2], strict=True))
+
+
+def read_programs() -> dict[str, str]:
+    """The sources by their paths. Those below `express4/` find Express 4 there, and all others Express 5."""
+    uses = read_sections(PACKAGES).items()
+    return read_sections(PROGRAMS) | {f"express{major}/{name}": text for major in (4, 5) for name, text in uses}
 
 
 def command_for(name: str) -> str:
@@ -64,8 +72,11 @@ def main(argv: list[str]) -> int:
             return subprocess.run(["sh", "-c", line], cwd=folder, env=env, capture_output=True, text=True).stdout
 
         shutil.copytree(installed_packages(), Path(folder, "node_modules"))
+        Path(folder, "express4/node_modules").mkdir(parents=True)
+        Path(folder, "express4/node_modules/express").symlink_to("../../node_modules/express4")
+        Path(folder, "express5").mkdir()
         results = [run('echo "Recorded with Node.js $(node -v) and $(psql -V)."')]
-        for name, source in read_sections(PROGRAMS).items():
+        for name, source in read_programs().items():
             Path(folder, name).write_text(source, "utf-8")
             results.append(f"## {name}\n{run(command_for(name))}")
     RECORDED.write_text("".join(results), "utf-8")

@@ -1,7 +1,7 @@
 /** Whole files and directories, in the three styles of Node.js. There are no file descriptors. */
 import * as files from "./files";
 import { nameMissing } from "./libraries";
-import { tasks } from "./loop";
+import { later, tasks } from "./loop";
 import { type Callback, type Exports, unavailable } from "./system";
 
 type Path = files.Path;
@@ -23,7 +23,7 @@ const constants = { F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4, COPYFILE_EXCL: 1 };
 const TYPE_BITS = { "-": 0o100000, d: 0o40000, l: 0o120000 };
 const settingsOf = (options?: Options): Settings =>
   typeof options === "string" ? { encoding: options } : (options ?? {});
-const streams = (): typeof import("node:stream") => require("node:stream");
+const fileStreams = (): typeof import("./file-streams") => require("./file-streams");
 
 class Stats {
   readonly #kind: string;
@@ -101,42 +101,23 @@ const operations = {
   },
 };
 
-/** Calls back in a later step of the event loop. */
-function later(run: () => unknown, done: (error: Error | null, result?: unknown) => void): void {
-  tasks.push(() => {
-    let result: unknown;
-    try {
-      result = run();
-    } catch (error) {
-      return done(error as Error);
-    }
-    done(null, result);
-  });
-}
-
 const promises: Exports = { constants };
 const existsSync = (path?: Path) => Boolean(path && files.kindOf(path));
 const fs: Exports = {
-  ...{ constants, promises, Stats, existsSync },
+  constants,
+  promises,
+  Stats,
+  existsSync,
   exists: (path: Path, done: Callback) => void tasks.push(() => done(existsSync(path))),
-  createReadStream(path: Path, options?: Options) {
-    const { encoding, start, end = Number.POSITIVE_INFINITY } = settingsOf(options);
-    return new (streams().Readable)({
-      encoding,
-      construct(done) {
-        later(() => files.find(path, "open", "-") && this.emit("open"), done);
-      },
-      read() {
-        this.push(files.readBytes(path).subarray(start, end + 1));
-        this.push(null);
-      },
-    });
+  createReadStream: (path: Path, options?: Options) => new (fileStreams().ReadStream)(path, settingsOf(options)),
+  createWriteStream: (path: Path, options?: Options) => new (fileStreams().WriteStream)(path, settingsOf(options)),
+  // Packages test streams with `instanceof`. As in Node.js, the module `stream` loads only when one is used.
+  get ReadStream() {
+    return fileStreams().ReadStream;
   },
-  createWriteStream: (path: Path, options?: Settings) =>
-    new (streams().Writable)({
-      construct: (done) => later(() => operations.writeFile(path, "", { flag: options?.flags }), done),
-      write: (chunk, _encoding, done) => later(() => operations.appendFile(path, chunk), done),
-    }),
+  get WriteStream() {
+    return fileStreams().WriteStream;
+  },
 };
 
 for (const [name, run] of Object.entries(operations as unknown as Record<string, Callback>)) {

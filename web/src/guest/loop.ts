@@ -39,3 +39,16 @@ export class Channel {
 export function dispatch(id: number, event: string, ...values: never[]): void {
   channels.get(id)?.handlers[event]?.(...values);
 }
+
+/** Calls back in a later step of the event loop. */
+export function later(run: () => unknown, done: (error: Error | null, result?: unknown) => void): void {
+  tasks.push(() => {
+    let result: unknown;
+    try {
+      result = run();
+    } catch (error) {
+      return done(error as Error);
+    }
+    done(null, result);
+  });
+}

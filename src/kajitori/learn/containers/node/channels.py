@@ -99,7 +99,9 @@ class Channels:
         return replace(response, body="") if request.method == "HEAD" or response.status in (204, 304) else response
 
     async def _serve(self, server: int, number: int, request: Request) -> Response:
-        headers = {**request.headers, **({"content-length": str(len(encode(request.body)))} if request.body else {})}
+        headers = dict(request.headers)
+        if request.body or request.method in ("POST", "PUT"):  # clients also send the length of an empty body
+            headers["content-length"] = str(len(encode(request.body)))
         responses = self._responses[number] = asyncio.Queue[Response]()
         self._resources_of(number).callback(responses.put_nowait, _CLOSED)
         message = request.method, request.target, list(headers.items()), _base64(request.body)
