@@ -2,7 +2,6 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { build } from "esbuild";
-import { patchJustBash } from "./patches.js";
 
 const TARGET = "../src/kajitori/dashboard/static";
 const ENGINES = "../src/kajitori/app/playground/engines/built";
@@ -34,7 +33,6 @@ const builds = await Promise.all([
   build({
     ...SHARED,
     entryPoints: { shell: "src/shell/main.ts" },
-    plugins: [patchJustBash],
     alias: { "node:zlib": "./src/shell/absent.ts", turndown: "./src/shell/absent.ts" },
     format: "iife",
   }),

@@ -55,23 +55,6 @@ function hasLateSubstitution(node: Command): boolean {
   return /"ArithCommandSubst"|\w\[([^"\\]|\\.){0,200}(\$\(|`)/.test(JSON.stringify(node));
 }
 
-/** Rejects the subscripts that the library would take as plain text, or would evaluate several times. */
-function checkSubscripts(node: Part | Simple["assignments"][number]): void {
-  const hasExpandedKey = ({ parts }: Word) => {
-    const end = parts.findIndex((each) => each.type === "Literal" && /\]\+?=/.test(each.value));
-    return (
-      end > 0 &&
-      /^\[\{"type":"Glob","pattern":"\[".*(Expansion|Substitution)"/.test(JSON.stringify(parts.slice(0, end)))
-    );
-  };
-  if (node.type === "Assignment" && node.array?.some(hasExpandedKey)) {
-    throw new Error("an expansion in a key of NAME=([KEY]=...) is not available here: use NAME[KEY]=...");
-  }
-  if (node.type === "ParameterExpansion" && node.operation && /\[.*(\+\+|\w--\W)/.test(node.parameter)) {
-    throw new Error(`${node.parameter} with an operator is not available here: change the index in its own command`);
-  }
-}
-
 /** Takes the prompt out of the arguments of `read`, because the library does not show it. */
 function splitPrompt(args: Word[]): [Word | undefined, Word[]] {
   for (const [place, each] of args.entries()) {
@@ -233,7 +216,6 @@ export class Rewriter {
   }
 
   private part(part: Part): Part | undefined {
-    checkSubscripts(part);
     if (part.type === "ParameterExpansion" && part.parameter === "!") return { ...part, parameter: LAST_JOB };
     if (part.type === "ProcessSubstitution") {
       if (part.direction !== "input") throw new Error(">(...) is not available here");

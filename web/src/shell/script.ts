@@ -1,5 +1,6 @@
 /** Runs one script, and turns its hooks into system calls. */
 import { Bash, type CommandName, defineCommand, type ExecResult, type ResolvedCommandContext } from "just-bash/browser";
+import { withCorrections } from "./corrections";
 import { remoteFiles, toBytes } from "./files";
 import { withoutBashSyntax } from "./posix";
 import type { Job, State, SystemCall } from "./protocol";
@@ -69,7 +70,8 @@ export class Script {
     });
     // Later scripts are substitutions within arithmetic or subscripts, which the library parses when it reaches them.
     const scripts = [this.statements()];
-    const next = (own: Statement[]) => scripts.pop() ?? [statement(this.rewriter.fork("arithmetic", [own]))];
+    const next = (own: Statement[]) =>
+      scripts.pop() ?? [statement(this.rewriter.fork("arithmetic", [withCorrections(own)]))];
     bash.registerTransformPlugin({
       name: "processes",
       transform: ({ ast }) => ({ ast: { ...ast, statements: next(ast.statements) } }),
@@ -78,7 +80,7 @@ export class Script {
   }
 
   private parse(source: string): Statement[] {
-    return this.job.posix ? withoutBashSyntax(parse(source)) : parse(source);
+    return withCorrections(this.job.posix ? withoutBashSyntax(parse(source)) : parse(source));
   }
 
   private statements(): Statement[] {

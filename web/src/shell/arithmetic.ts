@@ -1,0 +1,139 @@
+/**
+ * The library computes with JavaScript's numbers, which are exact up to 53 bits, and have 32 for bitwise operators.
+ * This adds range checks to an expression, so that it gives the result of bash or an error.
+ */
+import type { Part } from "./tree";
+
+export type Arithmetic = Extract<Part, { type: "ArithmeticExpansion" }>["expression"];
+type Expression = Arithmetic["expression"];
+type Binary = Extract<Expression, { type: "ArithBinary" }>;
+type Operator = Binary["operator"];
+
+interface Range {
+  min: number;
+  max: number;
+  error: string;
+}
+
+/** The parser turns any larger literal into the largest safe integer. */
+const EXACT: Range = {
+  min: 1 - Number.MAX_SAFE_INTEGER,
+  max: Number.MAX_SAFE_INTEGER - 1,
+  error: "integers of more than 53 bits are not available here",
+};
+const BITS: Range = {
+  min: -(2 ** 31),
+  max: 2 ** 31 - 1,
+  error: "& | ^ >> with more than 31 bits are not available here",
+};
+const SHIFT: Range = { min: 0, max: 31, error: ">> by more than 31 bits is not available here" };
+/** Holds a value while its range is checked, so that its expression is evaluated once. */
+const SCRATCH = "_CHECKED";
+/** These make sense only as text, after their variables are expanded, as in `$((1 $operator 2))`. */
+const TEXTUAL = /"Arith(SyntaxError|Concat|Dynamic\w+)"/;
+
+const number = (value: number): Expression => ({ type: "ArithNumber", value });
+const variable = (name: string): Expression => ({ type: "ArithVariable", name });
+const binary = (left: Expression, operator: Operator, right: Expression): Expression => ({
+  type: "ArithBinary",
+  operator,
+  left,
+  right,
+});
+
+function orFail(condition: Expression, consequent: Expression, message: string): Expression {
+  return {
+    type: "ArithTernary",
+    condition,
+    consequent,
+    alternate: { type: "ArithSyntaxError", errorToken: "", message },
+  };
+}
+
+function within({ min, max, error }: Range, value: Expression): Expression {
+  const stored: Expression = { type: "ArithAssignment", operator: "=", variable: SCRATCH, value };
+  const isInRange = binary(binary(stored, ">=", number(min)), "&&", binary(variable(SCRATCH), "<=", number(max)));
+  return orFail(isInRange, variable(SCRATCH), error);
+}
+
+function checkBinary(node: Binary): Expression {
+  const [left, right] = [check(node.left), check(node.right)];
+  switch (node.operator) {
+    case "<<":
+      return binary(left, "*", binary(number(2), "**", right));
+    case ">>":
+      return binary(within(BITS, left), ">>", within(SHIFT, right));
+    case "&":
+    case "|":
+    case "^":
+      return binary(within(BITS, left), node.operator, within(BITS, right));
+    default:
+      return binary(left, node.operator, right);
+  }
+}
+
+function checkOperands(node: Expression): Expression {
+  switch (node.type) {
+    case "ArithBinary":
+      return checkBinary(node);
+    case "ArithGroup":
+    case "ArithNested":
+      return checkOperands(node.expression);
+    case "ArithTernary":
+      return {
+        ...node,
+        condition: check(node.condition),
+        consequent: check(node.consequent),
+        alternate: check(node.alternate),
+      };
+    case "ArithUnary":
+      if (node.operator === "++" || node.operator === "--") return node;
+      return node.operator === "~"
+        ? binary(number(-1), "-", check(node.operand))
+        : { ...node, operand: check(node.operand) };
+    case "ArithAssignment":
+      return checkAssignment(node);
+    case "ArithVariable":
+      return node.hasDollarPrefix ? checkExpanded(node.name) : node;
+    default:
+      return node;
+  }
+}
+
+/** `a op= b` becomes `a = a op b`, because the library's own `a /= 0` gives 0. */
+function checkAssignment(node: Extract<Expression, { type: "ArithAssignment" }>): Expression {
+  const operator = node.operator.slice(0, -1) as Operator | "";
+  const isElement = node.subscript !== undefined || node.stringKey !== undefined;
+  if (operator && !isElement) {
+    return { ...node, operator: "=", value: check(binary(variable(node.variable), operator, node.value)) };
+  }
+  if (!["", "+", "-", "*"].includes(operator)) {
+    throw new Error(
+      `${node.operator} on an element is not available here: write NAME[KEY] = NAME[KEY] ${operator} ...`,
+    );
+  }
+  return { ...node, value: check(node.value) };
+}
+
+/** bash inserts the text of `$name`. That is the same as its value only if the text is a number. */
+function checkExpanded(name: string): Expression {
+  const isNumber = binary(variable(name), "==", { type: "ArithBracedExpansion", content: name });
+  return orFail(isNumber, variable(name), `$${name} is not a decimal number, which is not available here: omit the $`);
+}
+
+const check = (node: Expression) => within(EXACT, checkOperands(node));
+
+/** Throws for an operator that cannot be checked. */
+export function withRangeChecks(node: Arithmetic): Arithmetic {
+  // With `originalText`, the library would parse that again, and skip the checks.
+  if (!TEXTUAL.test(JSON.stringify(node))) return { type: node.type, expression: check(node.expression) };
+  rejectBitwiseOperators(node.originalText ?? "");
+  return node;
+}
+
+/** For arithmetic that the library gets as text. */
+export function rejectBitwiseOperators(text: string): void {
+  if (/<<|>>|[&|^~]/.test(text.replace(/&&|\|\||\$\([^()]*\)/g, ""))) {
+    throw new Error(`the bitwise operator in "${text}" is not available here: compute it in its own $((...))`);
+  }
+}
