@@ -115,3 +115,11 @@ async def test_the_commands_of_minikube_tutorials_have_their_effect_or_a_note():
         write = "mkdir -p /host/etc/kubernetes/manifests; touch /host/etc/kubernetes/manifests/a.yaml"
         await learner.do(f"kubectl debug node/simulated-1 --image=busybox -- sh -c '{write}'", 3)
         assert "static pods" in learner.notes[-1]
+
+
+async def test_a_base_image_has_the_directories_of_the_real_one():
+    async with learning() as learner:
+        test = "docker run --rm {} test -d {}".format
+        await learner.do("docker run --rm debian mkdir /usr/src/app /var/www /var/lock/a")
+        await learner.do(f"{test('alpine', '/etc/periodic')} && {test('centos:7', '/usr/src')}")
+        assert (await learner.enter(test("alpine", "/usr/src"))).code == 1

@@ -1,9 +1,12 @@
 """The programs and files that an image gets from its base."""
 
 import re
+from functools import cache
 from importlib import import_module
+from pathlib import Path
 
 from kajitori.api.meta import Object
+from kajitori.api.yaml_documents import load_yaml
 from kajitori.learn.containers.images import OF_ENGINES, Image, expand
 from kajitori.learn.containers.volumes import VOLUME_MAX
 from kajitori.learn.shell.call import Call, Failure, Program
@@ -88,8 +91,10 @@ _SERVER_ACCOUNTS = {
     "postgres": (999, "var/lib/postgresql/data"),
 }
 """The ID of a program's user, and the directory that it owns."""
-_DIRECTORIES = ("home", "lib", "proc", "root", "sys", "usr/sbin", "var/www")
-_OF_DISTRIBUTIONS = ("media", "mnt", "opt", "run", "sbin", "srv", "usr/local/bin", "usr/share", "var/log", "var/tmp")
+DIRECTORIES = Path(__file__).with_name("directories.yaml")
+"""Those of real root file systems: Debian 12, as `mmdebstrap --variant=minbase` builds it, and Alpine 3.20."""
+_BUSYBOX_DIRECTORIES = ("home", "lib", "proc", "root", "sys", "usr/sbin", "var/spool/mail", "var/www")
+_ONLY_IN_DEBIAN = re.compile(r"\b(apt|debconf|dpkg)\b")
 
 
 def programs_of(image: Image) -> dict[str, Program]:
@@ -140,6 +145,23 @@ def user_of(image: Image, files: FileSystem) -> User:
     return user_named(files, image.config["User"]) if image.config else User(image.user)
 
 
+@cache
+def _directories_of(base: str) -> dict[str, Inode]:
+    """The directories of a base image, and its links to them."""
+    if base == "busybox":
+        return dict.fromkeys(_BUSYBOX_DIRECTORIES, Inode(DIRECTORY, 0o755))
+    if base == "redhat":
+        return {path: inode for path, inode in _directories_of("debian").items() if not _ONLY_IN_DEBIAN.search(path)}
+    inodes = {"sbin": Inode(DIRECTORY, 0o755), "usr/sbin": Inode(LINK, 0o777, target="/bin")}
+    for line in load_yaml(DIRECTORIES.read_text("utf-8"))[base]:
+        match line.split():
+            case [path, "->", target]:
+                inodes[path] = Inode(LINK, 0o777, target=target)
+            case [path, mode]:
+                inodes[path] = Inode(DIRECTORY, int(mode, 8))
+    return inodes
+
+
 def root_of(image: Image) -> Volume:
     if image.root:
         return Volume(dict(image.root.texts), dict(image.root.inodes), size_max=VOLUME_MAX)
@@ -150,11 +172,9 @@ def root_of(image: Image) -> Volume:
         users = (f"{name}:x:{uid}:{uid}:{name}:/home:/bin/false\n" for name, uid in _ACCOUNTS.items())
         root.texts["etc/passwd"] = "root:x:0:0:root:/root:/bin/sh\n" + "".join(users)
         root.texts["etc/group"] = "root:x:0:\n" + "".join(f"{name}:x:{gid}:\n" for name, gid in _ACCOUNTS.items())
-        root.inodes |= dict.fromkeys(_DIRECTORIES, directory)
+        root.inodes |= _directories_of(image.base)
     if release := _RELEASES.get(image.base):
         root.texts["etc/os-release"] = release
-        root.inodes |= dict.fromkeys(_OF_DISTRIBUTIONS, directory) | {"var/run": Inode(LINK, 0o777, target="/run")}
-        root.inodes["usr/sbin"] = root.inodes["usr/bin"]
     for path, text in image.files.items():
         name = re.sub("^usr/s?bin/", "bin/", path.strip("/"))
         if path.endswith("/"):

@@ -27,7 +27,9 @@ images:
   base: redhat
   programs: [curl, ping, ps, vi]
   cmd: [/bin/bash]
-  files: {/etc/os-release: "NAME=\"CentOS Linux\"\nID=centos\nVERSION=\"simulated\"\n"}
+  files:
+    /etc/os-release: "NAME=\"CentOS Linux\"\nID=centos\nVERSION=\"simulated\"\n"
+    /etc/redhat-release: "CentOS Linux release (simulated)\n"
 - &rocky
   <<: *centos
   names: [rockylinux, rockylinux/rockylinux]
