@@ -2,10 +2,11 @@
 
 import ast
 import re
+from dataclasses import replace
 
 from kajitori.why.check import all_checks
 from kajitori.why.explanation import Cause
-from kajitori.why.text import cause_lines
+from kajitori.why.text import cause_lines, note_lines
 from kajitori.why.translations import add_translations, read_table, translate_sentence
 from tools.harness.cluster import ROOT
 
@@ -60,7 +61,13 @@ def test_a_translation_has_the_parameters_and_no_fix_that_was_left_out():
     (child,) = add_translations({"children": [{"causes": [cause.document()]}]})["children"]
     assert "{n1}" in child["causes"][0]["ja"]["message"]
     assert child["causes"][0]["ja"]["fix"] == ""
-    assert "  | it is gone" in cause_lines(cause, "ja")
+
+
+def test_the_english_message_is_repeated_only_for_a_detail_that_the_translation_lacks():
+    plain = Cause("node", "", "n1 is gone", "", "node-down", "absent", {"node": "n1"})
+    detailed = replace(plain, message="n1 is gone: EOF", parameters={"node": "n1", "error": "EOF"})
+    assert [list(cause_lines(each, "ja"))[1:] for each in (plain, detailed)] == [[], ["  | n1 is gone: EOF"]]
+    assert note_lines(["Job a is suspended", "new"], "ja") == ["注記: Job aは一時停止中です。", "注記: new."]
 
 
 def test_a_fix_of_several_steps_is_translated_whole_or_not_at_all():

@@ -34,13 +34,13 @@ async function query(...parameters) {
   }
 }
 
-function page(notes, title, greeting) {
+function page(notes, language, { title, greeting, add = "Add", servedBy = "served by" }) {
   const rows = notes.map((n) => `<li>${escape(n.text)} <small>${escape(n.pod)}</small></li>`).join("\n");
-  return `<!doctype html><html lang="en"><meta charset="utf-8"><title>${escape(title)}</title>
+  return `<!doctype html><html lang="${language}"><meta charset="utf-8"><title>${escape(title)}</title>
 <style>body{font:16px/1.5 system-ui;max-width:40rem;margin:3rem auto;padding:0 1rem}small{color:#777}</style>
 <h1>${escape(title)}</h1><p>${escape(greeting)}</p>
-<form method="post" action="notes"><input name="text" required maxlength="200" autofocus> <button>Add</button></form>
-<ul>${rows}</ul><p><small>served by ${escape(os.hostname())}</small></p></html>`;
+<form method="post" action="notes"><input name="text" required maxlength="200" autofocus> <button>${escape(add)}</button></form>
+<ul>${rows}</ul><p><small>${escape(servedBy)} ${escape(os.hostname())}</small></p></html>`;
 }
 
 async function body(request) {
@@ -67,10 +67,11 @@ const routes = {
     const { rows } = await query("INSERT INTO notes(text, pod) VALUES($1, $2) RETURNING id", [text, os.hostname()]);
     return [303, "text/plain", `note ${rows[0].id}`, { Location: "./" }];
   },
-  "GET /": async () => {
-    const { title, greeting } = settings();
+  "GET /": async (request) => {
+    const { translations = {}, ...texts } = settings();
+    const language = Object.keys(translations).find((each) => request.headers["accept-language"]?.startsWith(each)) ?? "en";
     const { rows } = await query("SELECT text, pod FROM notes ORDER BY id DESC LIMIT 100");
-    return [200, "text/html; charset=utf-8", page(rows, title, greeting)];
+    return [200, "text/html; charset=utf-8", page(rows, language, { ...texts, ...translations[language] })];
   },
 };
 

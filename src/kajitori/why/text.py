@@ -9,7 +9,7 @@ from kajitori.kit.tables import aligned
 from kajitori.kit.terminal import printable
 from kajitori.why.explanation import Cause, Explanation, Ref
 from kajitori.why.facts.names import listed
-from kajitori.why.translations import translate_finding, translate_sentence
+from kajitori.why.translations import translate_finding, translate_note, translate_sentence
 
 if TYPE_CHECKING:
     from kajitori.why.scan import Scan
@@ -70,7 +70,8 @@ def label_line(label: str, text: str, language: str) -> str:
 
 
 def note_lines(notes: Sequence[str], language: str) -> list[str]:
-    return [label_line("Note", f"{note}.", language) for note in notes]
+    texts = {note: translate_note(note, language) for note in notes}
+    return [label_line("Note", text + ("." if text == note else "。"), language) for note, text in texts.items()]
 
 
 def cause_lines(cause: Cause, language: str = "en") -> Iterator[str]:
@@ -79,8 +80,8 @@ def cause_lines(cause: Cause, language: str = "en") -> Iterator[str]:
     is_possible = cause.state == "unknown" or cause.is_unrecognized
     label = translate_sentence("Possible cause" if is_possible else "Cause", language)
     yield f"{label} ({cause.category}, {cause.reason}): {texts['message']}"
-    if texts["message"] != cause.message:  # a translation leaves out the quoted error
-        yield f"  | {cause.message}"
+    if texts["original"]:
+        yield f"  | {texts['original']}"
     for each in cause.evidence:
         yield f"  {each.source}:"
         yield from (f"  | {line}" for line in each.text.splitlines()[:_QUOTED_MAX])

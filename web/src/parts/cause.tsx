@@ -1,5 +1,6 @@
 /** One finding of `kajitori why`: the cause, its evidence, the write before it, and the fix. */
-import type { Cause, PrecedingChange } from "../api/types";
+import type { Cause, PrecedingChange, WithNotes } from "../api/types";
+import { language } from "../lib/preferences";
 import { clockTime, t } from "../lib/text";
 import { ShellLine } from "../ui/controls";
 import { Scroller } from "../ui/layout";
@@ -32,9 +33,11 @@ export function Finding({ cause }: { cause: Cause }) {
         {cause.state === "progressing" && <span class="badge">{t("in progress", "進行中")}</span>}
       </p>
       {message && <p>{message}</p>}
-      <p lang="en" class={message ? "muted" : ""}>
-        {cause.message}
-      </p>
+      {(!message || cause.ja.original) && (
+        <p lang="en" class={message ? "muted" : ""}>
+          {cause.message}
+        </p>
+      )}
       {cause.evidence.map(({ source, text }) => (
         <figure key={source + text} class="evidence" lang="en">
           <figcaption class="muted">{source}</figcaption>
@@ -81,3 +84,5 @@ export function Advice({ label, text, japanese }: { label: string; text: string;
     </p>
   );
 }
+
+export const notesOf = (result: WithNotes) => (language.value === "ja" ? result.ja.notes : result.notes);

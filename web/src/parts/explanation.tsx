@@ -6,7 +6,7 @@ import { count, several, t } from "../lib/text";
 import { forThisCluster } from "../ui/controls";
 import { HealthMark } from "../ui/health";
 import { Notes, Table } from "../ui/layout";
-import { Finding } from "./cause";
+import { Finding, notesOf } from "./cause";
 import { ObjectLink } from "./object-link";
 
 /** The explanation of an object. A fault can come from other objects, so a healthy one is checked again too. */
@@ -41,7 +41,7 @@ export function Explained({ found }: { found: Explanation }) {
         {found.children.map((child) => (
           <Explained key={child.name} found={child} />
         ))}
-        <Notes notes={found.notes} />
+        <Notes notes={notesOf(found)} />
       </div>
     </div>
   );

@@ -123,7 +123,8 @@ class Browser:
     async def _send(self, request: Request) -> Response:
         if not (entrance := self._entrance(request.url)):
             return self._fail(Fault.UNKNOWN_HOST, "outside", request.url.host)
-        sent = replace(request, url=replace(request.url, host=entrance), is_untrusted=True)
+        headers = {"accept-language": self._language or "en", **request.headers}
+        sent = replace(request, url=replace(request.url, host=entrance), headers=headers, is_untrusted=True)
         try:
             return (await within(self._clock, TIMEOUT_S, self._network.send(sent))).responses[0]
         except TimeoutError:

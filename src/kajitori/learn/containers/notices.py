@@ -5,6 +5,7 @@ from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.kit.cache import BoundedCache
 from kajitori.learn.shell.filesystem import printable
 from kajitori.learn.shell.streams import Write
+from kajitori.why.translations import translate_gap
 
 REASON = "NotSimulated"
 _REMEMBERED_MAX = 4096
@@ -73,7 +74,7 @@ _TEXTS = {
     ),
     "etcd": (
         "The playground's store is in memory, so the list has no etcd",
-        "プレイグラウンドのストアはメモリー上にあるため、一覧にetcdはありません",
+        "プレイグラウンドのストアはメモリ上にあるため、一覧にetcdはありません",
     ),
     "usage": (
         "Usage is simulated here. It counts only the programs of pods, so an idle node shows none",
@@ -99,6 +100,8 @@ class Notices:
         self._reported: BoundedCache[tuple[str, str], bool] = BoundedCache(_REMEMBERED_MAX)
 
     def text(self, kind: str, *values: str) -> str:
+        if kind == "gap":
+            values = tuple(translate_gap(each, self.language) for each in values)
         return _TEXTS[kind][self.language == "ja"].format(*(printable(each[:_VALUE_MAX]) for each in values))
 
     def record(self, obj: Object, kind: str, *values: str) -> None:

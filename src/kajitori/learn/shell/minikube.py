@@ -26,7 +26,7 @@ from kajitori.sim.adoption import ADOPT, FAKE
 DOCKER_OF_NODES = "MINIKUBE_ACTIVE_DOCKERD"
 _BUILT_IN = ("dashboard", "default-storageclass", "ingress-dns", "registry", "storage-provisioner")
 _NEEDLESS = re.compile(
-    r"(start|status|tunnel|dashboard|version|update-context|update-check|profile list|config view|config(?= set )"
+    r"(start|status|tunnel|version|update-context|update-check|profile list|config view|config(?= set )"
     rf"|addons (list|enable ({'|'.join(_BUILT_IN)})))(?P<ignored> (-|set ).*)?"
 )
 _SVC_UNREACHABLE = 115
@@ -61,6 +61,10 @@ async def run(call: Call) -> int:
         call.out(f"{await _node_address(call)}\n")
     elif line.startswith("service "):
         await _print_urls(call)
+    elif words[:1] == ["dashboard"] and context.containers:
+        english = "This is not minikube. The dashboard is this page: open Overview in its top bar.\n"
+        japanese = "これはminikubeではありません。ダッシュボードは、このページの上の「概要」です。\n"
+        call.err(context.text(english, japanese))
     elif (needless := _NEEDLESS.fullmatch(line)) and context.containers:
         english = "This is not minikube. The cluster already runs, with metrics, Ingress and this dashboard.\n"
         japanese = "これはminikubeではありません。クラスターは起動済みで、メトリクスとIngressも使えます。\n"

@@ -2,7 +2,8 @@
 
 `findings.LANGUAGE.json` has a message and a fix for each `check/case`. `sentences.LANGUAGE.json` has the texts that are
 composed at run time, by their English form, in which `{0}` to `{9}` stand for any text. The first match applies.
-`requests.LANGUAGE.json` has the same form, for the reasons why a simulated request fails.
+`requests.LANGUAGE.json` has the same form, for the reasons why a simulated request fails, and so have
+`notes.LANGUAGE.json` for the notes of a result, and `gaps.LANGUAGE.json` for what the playground does not simulate.
 """
 
 import json
@@ -29,18 +30,33 @@ def translate_reason(text: str, language: str) -> str:
     return _translate_step(text, language, "requests") or text
 
 
+def translate_note(text: str, language: str) -> str:
+    return _translate_step(text, language, "notes") or text
+
+
+def translate_gap(text: str, language: str) -> str:
+    return _translate_step(text, language, "gaps") or text
+
+
 def translate_finding(finding: Object, language: str) -> dict[str, str]:
-    """The `message`, `fix`, `risk` and `owner` of the document of a cause or a hop."""
+    """The `message`, `fix`, `risk` and `owner` of the document of a cause or a hop.
+
+    `original` is the English message if it has a detail that the translation leaves out, such as a quoted error.
+    """
     texts = {name: translate_sentence(finding.get(name, ""), language) for name in ("fix", "risk", "owner")}
     message, fix = read_table("findings", language).get(f"{finding.get('check')}/{finding.get('case')}", ("", ""))
     texts["message"] = _fill(message, finding["parameters"]) if message else finding["message"]
+    details = (each for each in finding.get("parameters", {}).values() if each in finding["message"])
+    texts["original"] = "" if all(each in texts["message"] for each in details) else finding["message"]
     if fix and finding["fix"]:
         texts["fix"] = _fill(fix, finding["parameters"])
     return texts
 
 
 def add_translations(document: Object) -> Object:
-    """Gives each cause and hop of a result a field for each language."""
+    """Gives a result, and each of its causes and hops, a field for each language."""
+    for language in LANGUAGES:
+        document[language] = {"notes": [translate_note(each, language) for each in document.get("notes", ())]}
     for name in ("causes", "findings", "progressing", "hops"):
         for finding in document.get(name, ()):
             finding |= {language: translate_finding(finding, language) for language in LANGUAGES}

@@ -3,7 +3,7 @@ import { kindNamed, namespace } from "../../api/cluster";
 import type { Scan } from "../../api/types";
 import { useCall } from "../../api/use-call";
 import { count, t } from "../../lib/text";
-import { Finding } from "../../parts/cause";
+import { Finding, notesOf } from "../../parts/cause";
 import { ObjectLink } from "../../parts/object-link";
 import { CommandLine, forThisCluster } from "../../ui/controls";
 import { Card, Empty, Notes, TabbedPage } from "../../ui/layout";
@@ -35,7 +35,8 @@ function Findings() {
   const [shown, setShown] = useState(PAGE);
   return (
     <Await result={result}>
-      {({ ok, findings, progressing, notes }) => {
+      {(scan) => {
+        const { ok, findings, progressing } = scan;
         const every = [...findings, ...progressing];
         const more = count(every.length - shown);
         return (
@@ -52,7 +53,7 @@ function Findings() {
                 {t(`${more} more`, `ほか${more}件`)}
               </button>
             )}
-            <Notes notes={notes} />
+            <Notes notes={notesOf(scan)} />
           </div>
         );
       }}

@@ -7,7 +7,7 @@ import type { Chain } from "../../api/types";
 import { type Loaded, useCall } from "../../api/use-call";
 import { here, navigate, param } from "../../lib/router";
 import { t } from "../../lib/text";
-import { Advice } from "../../parts/cause";
+import { Advice, notesOf } from "../../parts/cause";
 import { ObjectLink } from "../../parts/object-link";
 import { Reason } from "../../parts/reasons";
 import { HealthBadge } from "../../ui/health";
@@ -152,7 +152,7 @@ function Hops({ result }: { result: Loaded<Chain> }) {
               </li>
             ))}
           </ol>
-          <Notes notes={chain.notes} />
+          <Notes notes={notesOf(chain)} />
         </Card>
       )}
     </Await>
