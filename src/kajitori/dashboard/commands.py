@@ -31,6 +31,9 @@ class Workspace:
         )
         self._files: dict[str, str] = {}
         self._namespace = self.shell.context.namespace
+        self._lesson: Object = {}
+        """The `run` and `folder` of the running lesson, if it has files."""
+        self._entered = ""
 
     def update(self, params: Params) -> None:
         """Takes what the page has changed. Raises BadRequest."""
@@ -47,10 +50,17 @@ class Workspace:
         for name, text in files.items():
             if name not in self._files or printable(self._files[name]) != text:
                 context.files[name] = self._files[name] = text
+        # Only a change counts, so that the learner's own `cd` lasts.
+        if (lesson := params.document("lesson")) != self._lesson:
+            self._lesson = lesson
+            self._entered = self.shell.enter_folder(Params(lesson).segment("folder"))
 
     def take_changes(self) -> Iterator[Object]:
-        """The changed `files` (None if removed), and another `namespace`."""
+        """The changed `files` (None if removed), another `namespace`, and a `note` on a lesson's folder."""
         context, known = self.shell.context, self._files
+        if self._entered:
+            yield {"note": f"[cd {self._entered}]\n"}
+            self._entered = ""
         if context.files != known:
             self._files = dict(context.files)
             changed = {

@@ -1,9 +1,9 @@
 """The calls of the lesson panel."""
 
-import random
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,10 +16,17 @@ from kajitori.dashboard.calls import Call
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
 from kajitori.learn.course import classroom
-from kajitori.learn.course.catalogue import REAL_APPLICATION, SCRIPTED_APPLICATION, read_lessons, with_built_in
+from kajitori.learn.course.catalogue import (
+    REAL_APPLICATION,
+    SCRIPTED_APPLICATION,
+    chapter_title,
+    read_lessons,
+    with_built_in,
+)
 from kajitori.learn.course.checks import check_step
 from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.pictures import encode_pictures
+from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.routing import destination
 from kajitori.sim.load import LOAD, load_of
 from kajitori.why.translations import translate_reason
@@ -45,7 +52,7 @@ class Course:
             "checkStep": self._check,
             "scoring": self._scoring_state,
             "installScoring": self._install_scoring,
-            "traffic": _traffic,
+            "traffic": partial(_traffic, Balancer()),
             "load": _load,
             "setLoad": _set_load,
         }
@@ -69,7 +76,7 @@ class Course:
             del lessons[REAL_APPLICATION]
         else:
             del lessons[SCRIPTED_APPLICATION]
-        return [{"name": each.name, "title": each.title, "summary": each.summary} for each in lessons.values()]
+        return [_summarize(each) for each in lessons.values()]
 
     async def _lesson(self, cluster: Cluster, params: Params) -> Object:
         lesson = self._named(params)
@@ -83,9 +90,7 @@ class Course:
             }
             for step in lesson.steps
         ]
-        about = {
-            name: getattr(lesson, name) for name in ("name", "title", "summary", "namespace", "page", "nodes", "etcd")
-        }
+        about = _summarize(lesson) | {name: getattr(lesson, name) for name in ("namespace", "page", "nodes", "etcd")}
         about["pictures"] = encode_pictures(lesson)
         lacks_containers = lesson.containers and not cluster.containers
         missing = "containers" if lacks_containers else await classroom.missing_for(cluster.client, lesson)
@@ -95,7 +100,7 @@ class Course:
     async def _start(self, cluster: Cluster, params: Params) -> str:
         lesson = self._named(params)
         if lesson.containers and not cluster.containers:
-            raise BadRequest(f"the lesson {lesson.name} runs commands in containers: open it in `kajitori playground`")
+            raise BadRequest(f"the lesson {lesson.name} needs the playground: run `kajitori playground`")
         if self._scoring:
             self._scoring.remove()
         return await classroom.start(cluster.client, cluster.clock, lesson)
@@ -127,12 +132,24 @@ class Course:
         self._plugin().install(params.text("source"), self._named(params).namespace)
 
 
-async def _traffic(cluster: Cluster, params: Params) -> list[Object]:
+def _summarize(lesson: Lesson) -> Object:
+    return {
+        "name": lesson.name,
+        "title": lesson.title,
+        "summary": lesson.summary,
+        "chapter": chapter_title(lesson),
+        "minutes": lesson.minutes,
+        "isTimed": lesson.is_timed,
+        "stepCount": len(lesson.steps),
+    }
+
+
+async def _traffic(balancer: Balancer, cluster: Cluster, params: Params) -> list[Object]:
     """The outcomes that a request may have now, each with how many of `count` simulated requests had it."""
     if (count := params.number("count")) > REQUESTS_MAX:
         raise BadRequest(f"count may be at most {REQUESTS_MAX}")
     found = await destination(cluster.client, params.text("url"), params.segment("namespace", required=True))
-    counts = Counter(found.send(count, random.Random()))
+    counts = Counter(balancer.choose(found, count, client="panel", now_s=cluster.clock.monotonic()))
     return [
         {"pod": each.pod, "status": each.status, "fault": each.fault or "", "count": counts[each]}
         | {"text": translate_reason(each.reason, params.text("language")) or each.body.strip().partition("\n")[0]}

@@ -1,9 +1,9 @@
 """A terminal of the page, on the tab's live channel; `web/src/workbench/session.ts` is the other side.
 
-The page sends `{"run", "files", "namespace", "language"}`, `{"enter"}` for standard input, `{"interrupt"}`,
-`{"engine"}` from its interpreter, and `{"reply", "result" | "error"}`. It gets lists of `{"stdout"}`, `{"stderr"}`,
-`{"note"}`, `{"prompt"}`, `{"files"}`, `{"namespace"}`, `{"engine"}`, `{"ask", "name", "params"}` and `{"exit"}`.
-`{"complete"}` in the place of `{"run"}` asks for a `{"completion"}`.
+The page sends `{"run", "files", "namespace", "language", "lesson"}`, `{"enter"}` for standard input,
+`{"interrupt"}`, `{"engine"}` from its interpreter, and `{"reply", "result" | "error"}`. It gets lists of
+`{"stdout"}`, `{"stderr"}`, `{"note"}`, `{"prompt"}`, `{"files"}`, `{"namespace"}`, `{"engine"}`,
+`{"ask", "name", "params"}` and `{"exit"}`. `{"complete"}` in the place of `{"run"}` asks for a `{"completion"}`.
 """
 
 import asyncio

@@ -216,3 +216,19 @@ def test_every_image_has_the_program_that_it_starts():
     for image in built_in_images():
         first = (*image.entrypoint, *image.cmd)[0]
         assert (first[1:] if first.startswith("/") else f"bin/{first}") in root_of(image).texts, image.repositories
+
+
+async def test_session_affinity_is_for_each_client_and_ends_after_its_timeout():
+    async with learning() as learner:
+        await learner.do("kubectl create deployment who --image=traefik/whoami --replicas=3 --port=80")
+        await learner.do("kubectl expose deployment who --session-affinity=ClientIP")
+        patch = '{"spec": {"sessionAffinityConfig": {"clientIP": {"timeoutSeconds": 2}}}}'
+        await learner.do(f"kubectl patch service who -p '{patch}'")
+        await learner.do("kubectl create deployment c --image=busybox --replicas=20 -- sleep 999", 5)
+
+        async def count_pods(words, command):
+            return int(await learner.do(f"for i in {words}; do {command} | grep Hostname; done | sort -u | wc -l"))
+
+        assert await count_pods("{1..10}", "sleep 1; curl -s who") == 1
+        assert await count_pods("{1..20}", "sleep 2.1; curl -s who") > 1
+        assert await count_pods("$(kubectl get pods -l app=c -o name)", "kubectl exec $i -- wget -qO- who") > 1

@@ -27,6 +27,10 @@ MISTAKES = {
     "steps: must have 1 to 30": lesson_text(steps=[]),
     "page: 'x': must be one of": lesson_text(page="x"),
     "requires.nodes: must be 1 or more": lesson_text(requires={"nodes": 0}),
+    "minutes: must be from 0 to 600": lesson_text(minutes=601),
+    "minutes: a timed lesson needs": lesson_text(timed=True),
+    "steps[0].hint: a timed lesson": lesson_text({"hint": "a"}, timed=True, minutes=1),
+    "steps[0].files.a/../b: a file name": lesson_text({"files": {"a/../b": ""}}),
     "setup[0]: must be one object without a namespace": lesson_text(
         setup=[POD | {"metadata": {"name": "a", "namespace": "b"}}]
     ),

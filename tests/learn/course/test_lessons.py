@@ -55,7 +55,7 @@ async def play(learner, lesson, number, memory):
 @pytest.mark.parametrize(
     "lesson",
     [
-        pytest.param(each, id=each.name, marks=[pytest.mark.slow] * (each.name == REAL_APPLICATION))
+        pytest.param(each, id=each.name, marks=[pytest.mark.slow] * (each.name == REAL_APPLICATION or each.is_timed))
         for each in (*built_in(), *EXAMPLES)
         if not each.etcd
     ],
@@ -74,9 +74,11 @@ async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson):
 
 def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():
     lessons = read_lessons(lesson_files([BUILT_IN]))
-    assert len(lessons) == 22
+    assert len(lessons) == len(built_in()) == 28
     for lesson in lessons:
-        assert all({"hint", "outcome"} <= step.texts.keys() for step in lesson.steps)
+        assert lesson.minutes and all(
+            lesson.is_timed or {"hint", "outcome"} <= step.texts.keys() for step in lesson.steps
+        )
         of_steps = [text for step in lesson.steps for text in (*step.texts.values(), *(c.text for c in step.checks))]
         for text in (lesson.summary, *of_steps):
             assert JAPANESE.search(text["ja"]) and not JAPANESE.search(text["en"]), text
@@ -114,10 +116,10 @@ async def test_a_node_failure_may_be_written_in_any_case_and_an_unknown_one_is_r
         assert ready == "Unknown False True"
 
 
-async def test_lesson_10_has_the_examples_files_and_a_run_of_its_scripted_form_stays_listed():
+async def test_the_notes_lesson_has_the_examples_files_and_a_run_of_its_scripted_form_stays_listed():
     files = next(each for each in built_in() if each.name == REAL_APPLICATION).steps[0].files
     assert all(files[name] == (ROOT / "examples/notes/web" / name).read_text() for name in ("server.js", "Dockerfile"))
     async with learning() as learner:
         for name in (REAL_APPLICATION, "application"):
-            assert [each["name"] for each in await learner.call("lessons")][9:11] == [name, "repair"]
+            assert [each["name"] for each in await learner.call("lessons")][13:15] == [name, "repair"]
             await learner.start("application")

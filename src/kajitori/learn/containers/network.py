@@ -1,7 +1,6 @@
 """Carries requests between the terminal and containers. `learn.traffic` applies Services, Ingresses and policies."""
 
 import asyncio
-import random
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -15,8 +14,10 @@ from kajitori.api.services import load_balancer_addresses
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.client.interface import Client
+from kajitori.kit.clock import Clock
 from kajitori.learn.containers import dns
 from kajitori.learn.shell.filesystem import FILE, FileSystem, Volume
+from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.responses import CONNECT, Destination, Fault, Listener, Request, Response, failed
 from kajitori.learn.traffic.routing import HOST_ADDRESS, LOCALHOST, Router, behind_proxy
 from kajitori.network.envoy.resources.clusters import address_in
@@ -75,8 +76,9 @@ class Loopback:
 class Fabric:
     """The network of the whole cluster. `api` is the API server."""
 
-    def __init__(self, objects: Objects, client: Client, api: Listener) -> None:
-        self.objects, self._client = objects, client
+    def __init__(self, objects: Objects, client: Client, clock: Clock, api: Listener) -> None:
+        self.objects, self._client, self._clock = objects, client, clock
+        self._balancer = Balancer()
         self.hosts: dict[str, dict[int, Listener]] = {API_ADDRESS: {443: api}, HOST_ADDRESS: {}}
         """The servers by address and port."""
         self.forwarded: dict[int, Listener] = {}
@@ -155,9 +157,8 @@ class Fabric:
         return replace(response, server=self._names.get(address, response.server))
 
     async def send(self, found: Destination, request: Request, count: int) -> Destination:
-        return replace(
-            found, responses=[await self._complete(each, request) for each in found.send(count, random.Random())]
-        )
+        chosen = self._balancer.choose(found, count, client=request.client, now_s=self._clock.monotonic())
+        return replace(found, responses=[await self._complete(each, request) for each in chosen])
 
     async def _complete(self, routed: Response, request: Request) -> Response:
         if (to := routed.handover) is None:

@@ -1,4 +1,4 @@
-"""The lessons of the dashboard and the playground. The built-in ones are in `lessons/`.
+"""The lessons of the dashboard and the playground. The built-in ones are in `lessons/`, ordered by `chapters.yaml`.
 
 `lesson` reads a file and `catalogue` lists them. `classroom` prepares the cluster for a lesson and cleans up after it,
 and `checks` evaluates a step's `expressions` on the cluster's state. `scoring` runs a learner's function in the

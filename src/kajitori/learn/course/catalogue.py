@@ -1,24 +1,44 @@
 """The built-in lessons, and those of a teacher."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
+from kajitori.api.yaml_documents import load_yaml
 from kajitori.configuration.section import BadConfiguration, read_file
 from kajitori.kit import encodings
 from kajitori.learn.course import markdown
-from kajitori.learn.course.lesson import Lesson, parse_lesson, read_lesson
+from kajitori.learn.course.lesson import Lesson, Text, parse_lesson, read_lesson
 
 BUILT_IN = Path(__file__).with_name("lessons")
 LESSONS_MAX = 100
 REAL_APPLICATION, SCRIPTED_APPLICATION = "notes-application", "application"
-"""The two forms of lesson 10. The second is for clusters without containers."""
+"""The two forms of the lesson on an application. The second is for clusters without containers."""
 _SUFFIXES = (".yaml", ".yml", *markdown.SUFFIXES)
+_TEACHERS_CHAPTER = {"en": "From your teacher", "ja": "講師が追加したレッスン"}
+
+
+@dataclass(frozen=True, slots=True)
+class Chapter:
+    title: Text
+    lessons: Sequence[str]
+
+
+@cache
+def chapters() -> tuple[Chapter, ...]:
+    return tuple(Chapter(**each) for each in load_yaml(BUILT_IN.with_name("chapters.yaml").read_text("utf-8")))
+
+
+def chapter_title(lesson: Lesson) -> Text:
+    return next((each.title for each in chapters() if lesson.name in each.lessons), _TEACHERS_CHAPTER)
 
 
 @cache
 def built_in() -> tuple[Lesson, ...]:
-    return tuple(parse_lesson(file, file.read_text("utf-8")) for file in sorted(BUILT_IN.glob("*.yaml")))
+    """In the order of the course."""
+    files = (BUILT_IN / f"{name}.yaml" for chapter in chapters() for name in chapter.lessons)
+    return tuple(parse_lesson(file, file.read_text("utf-8")) for file in files)
 
 
 def with_built_in(own: Sequence[Lesson]) -> list[Lesson]:

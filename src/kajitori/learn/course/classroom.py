@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
 from kajitori.api.errors import AlreadyExists, BadRequest, Conflict, Forbidden, NotFound, Timeout
-from kajitori.api.kinds import core, networking
+from kajitori.api.kinds import apiextensions, core, networking
 from kajitori.api.meta import Object, annotations_of, is_deleting, labels_of, name_of, uid_of
 from kajitori.api.objects.components import KUBELET, STOPPED, stopped_on
 from kajitori.api.objects.ingresses import CONTROLLER
@@ -27,6 +27,8 @@ LABEL = "kajitori.dev/lesson"
 """Marks what a lesson has created outside its namespace, and the namespace itself."""
 NODE_PREFIX = "lesson/"
 """Labels and taints of nodes with this prefix are removed after a lesson."""
+CRD_GROUP = "lesson.kajitori.dev"
+"""The CRDs of this API group are deleted after a lesson."""
 WAIT_S, POLL_S = 60.0, 0.1
 _INGRESS_CLASS = {
     "apiVersion": "networking.k8s.io/v1",
@@ -104,12 +106,20 @@ async def clean_up(client: Client) -> None:
         if patch := _restoring(node):
             await client.patch(core.NODE, name_of(node), patch)
     await client.delete_collection(networking.INGRESS_CLASS, label_selector=LABEL)
+    await _delete_crds(client)
     await _set_rules(client, names, [])
     for name in names:
         with suppress(NotFound):
             # The namespace controller waits for some seconds, during which the objects would still take part.
             await client.delete_collection(networking.INGRESS, name)
             await client.delete(core.NAMESPACE, name)
+
+
+async def _delete_crds(client: Client) -> None:
+    for crd in (await client.list(apiextensions.CUSTOM_RESOURCE_DEFINITION)).items:
+        if crd["spec"]["group"] == CRD_GROUP:
+            with suppress(NotFound):
+                await client.delete(apiextensions.CUSTOM_RESOURCE_DEFINITION, name_of(crd), uid=uid_of(crd))
 
 
 async def _start_components(client: Client) -> None:

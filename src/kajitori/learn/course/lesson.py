@@ -20,9 +20,24 @@ API_VERSION = "course.kajitori.io/v1"
 LANGUAGES = ("en", "ja")
 PAGES = ("overview", "resources", "history", "why", "etcd")
 BYTES_MAX, STEPS_MAX, CHECKS_MAX = 256 << 10, 30, 10
+MINUTES_MAX = 600
+_FIELDS = (
+    "apiVersion",
+    "kind",
+    "name",
+    "title",
+    "summary",
+    "minutes",
+    "timed",
+    "page",
+    "requires",
+    "setup",
+    "pods",
+    "steps",
+)
 _ACCESS = ("serviceAccount", "verb", "resource")
 _NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,48}[a-z0-9])?").fullmatch
-_FILE_NAME = re.compile(r"\w[\w.-]{0,99}").fullmatch
+_FILE_NAME = re.compile(r"(\w[\w.-]{0,99}/){0,4}\w[\w.-]{0,99}").fullmatch
 
 Text = Mapping[str, str]
 """Maps a language to the text. A text for all languages has the key ""."""
@@ -72,6 +87,10 @@ class Lesson:
     summary: Text
     steps: tuple[Step, ...]
     page: str
+    minutes: int
+    """How long it takes; 0 if unknown."""
+    is_timed: bool
+    """Whether its steps are solved in any order and without help, and scored after `minutes`."""
     nodes: int
     etcd: int
     containers: bool
@@ -134,7 +153,7 @@ def parse_lesson(file: Path, text: str) -> Lesson:
 def _lesson(file: Path, fields: Object) -> Lesson:
     group, _, version = API_VERSION.partition("/")
     top = Section(file, "", fields).of_kind("Lesson", group, [version])
-    top.only("apiVersion", "kind", "name", "title", "summary", "page", "requires", "setup", "pods", "steps")
+    top.only(*_FIELDS)
     if not _NAME(name := top.text("name", required=True)):
         rule = "must have 1 to 50 lower-case letters, digits and inner hyphens"
         raise top.error("name", f"{name!r}: {rule}: write, for example, `name: my-lesson`")
@@ -145,12 +164,18 @@ def _lesson(file: Path, fields: Object) -> Lesson:
     for number in ("nodes", "etcd"):
         if requires.number(number, 1) < 1:
             raise requires.error(number, "must be 1 or more")
+    if not 0 <= top.number("minutes", 0) <= MINUTES_MAX:
+        raise top.error("minutes", f"must be from 0 to {MINUTES_MAX}")
+    if top.flag("timed"):
+        _check_timed(top)
     return Lesson(
         name=name,
         title=_text(top, "title"),
         summary=_text(top, "summary"),
         steps=steps,
         page=top.text("page", "overview", one_of=PAGES),
+        minutes=top.number("minutes", 0),
+        is_timed=top.flag("timed"),
         nodes=requires.number("nodes", 1),
         etcd=requires.number("etcd", 0),
         containers=requires.flag("containers"),
@@ -158,6 +183,19 @@ def _lesson(file: Path, fields: Object) -> Lesson:
         pod_rules=tuple(map(_pod_rule, top.sections("pods"))),
         file=file,
     )
+
+
+def _check_timed(top: Section) -> None:
+    """Rejects what needs an order of the steps, or a panel that follows the cluster."""
+    if not top.number("minutes", 0):
+        raise top.error("minutes", "a timed lesson needs its time limit: write, for example, `minutes: 60`")
+    reason = "a timed lesson is scored only at its end, from the cluster: remove this field, or `timed`"
+    for step in top.sections("steps"):
+        for name in filter(step.has, ("hint", "remember", "traffic", "load", "scoring")):
+            raise step.error(name, reason)
+        for check in step.sections("checks"):
+            if check.has("input"):
+                raise check.error("input", reason)
 
 
 def _text(section: Section, name: str) -> Text:
@@ -194,7 +232,7 @@ def _step(section: Section) -> Step:
         raise section.error("checks", f"must have 1 to {CHECKS_MAX} checks")
     for name in files.fields:
         if not _FILE_NAME(name):
-            raise files.error(name, "a file name may have letters, digits, dots, hyphens and underscores")
+            raise files.error(name, "a file name may have letters, digits, dots, hyphens, underscores and four slashes")
     if (load := section.text("load")) and not _NAME(load):
         raise section.error("load", f"{load!r}: must be the name of a Service")
     scoring = section.section("scoring").only("start", "solution")

@@ -83,7 +83,7 @@ async def running(
     loops = ControllerManager(manager, clock, controllers, lead=lead, settings=Settings(root_ca_pem=_NO_CA))
     mirrors = control_plane.mirror(loops.cache)
     listener = ApiListener(server, clock)
-    fabric = Fabric(server.objects, kubelets, listener)
+    fabric = Fabric(server.objects, kubelets, clock, listener)
     volumes = storage.volumes if isinstance(storage, SavedStorage) else dict[str, str]()
     containers = ContainerNodes(
         fabric,

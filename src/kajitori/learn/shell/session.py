@@ -18,7 +18,7 @@ from kajitori.kit.clock import Clock
 from kajitori.learn.shell.call import Call, Connection, Containers, Context, Machine, Program
 from kajitori.learn.shell.completion import complete
 from kajitori.learn.shell.engine import Engine, NodeEngine
-from kajitori.learn.shell.filesystem import FileSystem, Mount, Volume, printable
+from kajitori.learn.shell.filesystem import DIRECTORY, FileSystem, Mount, Volume, printable
 from kajitori.learn.shell.help import missing_program
 from kajitori.learn.shell.kubectl.kubeconfig import KUBECONFIG_PATH, KubeconfigFile
 from kajitori.learn.shell.pace import Pace
@@ -67,7 +67,7 @@ class Shell:
         self.context = context = Context(connection, client, clock, files, namespace, programs, cache, containers)
         self.on_background: Callable[[Output], None] = lambda output: None
         """Gets what jobs print after their line has ended."""
-        network = containers.terminal_network if containers else partial(RoutedNetwork, client)
+        network = containers.terminal_network if containers else partial(RoutedNetwork, client, clock)
         root = new_root(programs)
         root.texts.update({"etc/passwd": f"root:x:0:0:root:{HOME}:/bin/bash\n", "etc/group": "root:x:0:\n"})
         self._machine = Machine(
@@ -103,6 +103,16 @@ class Shell:
         state = self._bash.state
         call = Call([], self._machine, Input.of(), lambda _: None, lambda _: None, state["exported"], state["cwd"])
         return await complete(call, line)
+
+    def enter_folder(self, name: str) -> str:
+        """Changes to a folder of the home directory, or to that itself. Returns its path; empty if nothing changed."""
+        path, state = f"{HOME}/{name}".removesuffix("/"), self._bash.state
+        if path == state["cwd"] or self._machine.files.kind(path) not in (DIRECTORY, ""):
+            return ""
+        self._machine.files.make_directories(path)
+        environments = {each: state.get(each, {}) | {"PWD": path} for each in ("exported", "variables")}
+        self._bash.state = state | {"cwd": path} | environments
+        return path.replace(HOME, "~", 1)
 
     async def close(self) -> None:
         """Ends the background jobs."""

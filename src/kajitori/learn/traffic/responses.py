@@ -11,6 +11,7 @@ from kajitori.why.http_request import HttpRequest
 
 CONNECT = "CONNECT"
 """The method of a request that only opens a connection."""
+Endpoint = tuple[str, int]
 
 
 class Fault(StrEnum):
@@ -98,18 +99,27 @@ def failed(fault: Fault, reason: str) -> Response:
 
 
 @dataclass(frozen=True, slots=True)
+class Affinity:
+    """The session affinity of a Service. `endpoints` has one entry for each response of its destination."""
+
+    service_port: str
+    timeout_s: int
+    endpoints: Sequence[Endpoint]
+
+
+@dataclass(frozen=True, slots=True)
 class Destination:
     """`responses` has one entry for each endpoint that a request may reach, or one for an error on the way."""
 
     responses: Sequence[Response]
-    balancing: Literal["random", "round-robin", "sticky"] = "random"
+    balancing: Literal["random", "round-robin"] = "random"
     notes: Sequence[str] = ()
+    affinity: Affinity | None = None
+    """Only a `Balancer` applies it."""
 
     def send(self, count: int, rng: random.Random) -> list[Response]:
         """A Service chooses at random, as its nftables rules do, and Envoy takes turns."""
         if self.balancing == "random":
             return rng.choices(self.responses, k=count)
-        if self.balancing == "sticky":
-            return [self.responses[0]] * count
         first = rng.randrange(len(self.responses))
         return [self.responses[(first + number) % len(self.responses)] for number in range(count)]

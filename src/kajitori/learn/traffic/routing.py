@@ -4,14 +4,13 @@ A terminal is a pod without labels in the given namespace. It resolves the hosts
 `.localhost`, to the Ingress controller.
 """
 
-import random
 import re
 from collections.abc import Callable
 from dataclasses import replace
 from http import HTTPStatus
 
 from kajitori.api.kinds import core, discovery, networking
-from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.ingresses import class_names
 from kajitori.api.objects.pods import is_terminal, node_name
@@ -19,8 +18,20 @@ from kajitori.api.values import regexes
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.client.interface import Client
 from kajitori.kit.addresses import with_port
+from kajitori.kit.clock import Clock
 from kajitori.learn.traffic import application
-from kajitori.learn.traffic.responses import Destination, Fault, Handover, Listener, Request, Response, failed
+from kajitori.learn.traffic.balancer import Balancer
+from kajitori.learn.traffic.responses import (
+    Affinity,
+    Destination,
+    Endpoint,
+    Fault,
+    Handover,
+    Listener,
+    Request,
+    Response,
+    failed,
+)
 from kajitori.network.envoy.resources.clusters import (
     Backend,
     address_in,
@@ -43,7 +54,6 @@ _CLIENT_IPS = {False: "192.0.2.254", True: "2001:db8::fe"}
 LOCALHOST = ("localhost", "127.0.0.1", "::1")
 HOST_ADDRESS = "10.89.0.1"
 """The playground's computer outside the cluster. A real cluster's host has the same address."""
-Endpoint = tuple[str, int]
 
 
 async def destination(
@@ -69,8 +79,9 @@ async def _ask_container(client: Client, routed: Response, request: HttpRequest)
 class RoutedNetwork:
     """The `Network` of a terminal outside the playground."""
 
-    def __init__(self, client: Client, namespace: Callable[[], str]) -> None:
-        self._client, self._namespace = client, namespace
+    def __init__(self, client: Client, clock: Clock, namespace: Callable[[], str]) -> None:
+        self._client, self._clock, self._namespace = client, clock, namespace
+        self._balancer = Balancer()
         self.listeners: dict[int, Listener] = {}
 
     def address_of(self, host: str) -> str:
@@ -78,7 +89,8 @@ class RoutedNetwork:
 
     async def send(self, request: Request, count: int = 1) -> Destination:
         found = await destination(self._client, request.url.url, self._namespace(), request.headers.get("host", ""))
-        return replace(found, responses=found.send(count, random.Random()))
+        chosen = self._balancer.choose(found, count, client=request.client, now_s=self._clock.monotonic())
+        return replace(found, responses=chosen)
 
 
 def behind_proxy(response: Response) -> Response:
@@ -200,7 +212,10 @@ class Router:
         ]
         if entry and not is_local:
             responses = [_masquerade(each, host) for each in responses]
-        return Destination(responses, "sticky" if service["spec"].get("sessionAffinity") == "ClientIP" else "random")
+        if service["spec"].get("sessionAffinity") != "ClientIP":
+            return Destination(responses)
+        timeout_s = service["spec"]["sessionAffinityConfig"]["clientIP"]["timeoutSeconds"]
+        return Destination(responses, affinity=Affinity(f"{uid_of(service)}:{backend.port}", timeout_s, endpoints))
 
     async def _outside(self, endpoint: Endpoint, *, is_proxied: bool) -> Response:
         ip, port = endpoint

@@ -3,6 +3,7 @@ kind: Lesson
 name: probes
 title: {en: Health checks with probes, ja: Probeによるヘルスチェック}
 summary: {en: Running does not mean working, ja: 「動いている」と「使える」は違う}
+minutes: 15
 requires: {containers: true}
 setup:
 - apiVersion: v1

@@ -3,6 +3,7 @@ kind: Lesson
 name: etcd
 title: {en: Look into etcd, ja: etcdの中を見る}
 summary: {en: "Keys, revisions and watches", ja: キー、リビジョン、watch}
+minutes: 15
 requires: {containers: true}
 setup:
 - {apiVersion: v1, kind: ConfigMap, metadata: {name: sky}, data: {color: blue}}

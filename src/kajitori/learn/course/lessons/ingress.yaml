@@ -3,6 +3,7 @@ kind: Lesson
 name: ingress
 title: {en: Ingress, ja: Ingress}
 summary: {en: Route HTTP by host and path, ja: ホスト名とパスでHTTPを振り分ける}
+minutes: 15
 setup:
 - apiVersion: apps/v1
   kind: Deployment

@@ -3,6 +3,7 @@ kind: Lesson
 name: volumes
 title: {en: Volumes and StatefulSets, ja: ボリュームとStatefulSet}
 summary: {en: Data that outlives its pod, ja: Podが消えても残るデータ}
+minutes: 15
 requires: {containers: true}
 setup:
 - apiVersion: v1

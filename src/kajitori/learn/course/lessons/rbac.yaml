@@ -3,6 +3,7 @@ kind: Lesson
 name: rbac
 title: {en: Permissions with RBAC, ja: RBACによる権限管理}
 summary: {en: Who may do what, ja: 誰に、どの操作を許可するか}
+minutes: 15
 page: resources
 setup:
 - {apiVersion: v1, kind: ServiceAccount, metadata: {name: reports}}

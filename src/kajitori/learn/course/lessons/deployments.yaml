@@ -3,6 +3,7 @@ kind: Lesson
 name: deployments
 title: {en: Deployments, ja: Deployment}
 summary: {en: Roll out without downtime and roll back, ja: 無停止のロールアウトとロールバック}
+minutes: 15
 setup:
 - apiVersion: v1
   kind: Service

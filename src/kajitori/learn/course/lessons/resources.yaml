@@ -3,6 +3,7 @@ kind: Lesson
 name: resources
 title: {en: Requests and limits, ja: リソースの要求と制限}
 summary: {en: Sharing CPU and memory safely, ja: CPUとメモリを安全に分け合う}
+minutes: 15
 requires: {containers: true}
 setup:
 - apiVersion: apps/v1

@@ -3,6 +3,7 @@ kind: Lesson
 name: raft
 title: {en: etcd and Raft, ja: etcdとRaft}
 summary: {en: "Stop the leader, then lose the quorum", ja: リーダー選出とクォーラムの喪失}
+minutes: 15
 page: etcd
 requires: {etcd: 3}
 steps:

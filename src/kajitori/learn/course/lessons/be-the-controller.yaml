@@ -3,6 +3,7 @@ kind: Lesson
 name: be-the-controller
 title: {en: Be the controller, ja: コントローラーになってみる}
 summary: {en: "Stop it, lose a pod, and write the loop yourself", ja: コントローラーを止めて、調整ループを自分で書く}
+minutes: 20
 requires: {containers: true}
 setup:
 - apiVersion: apps/v1

@@ -3,17 +3,18 @@ kind: Lesson
 name: cluster
 title: {en: The cluster and the API server, ja: クラスターとAPIサーバー}
 summary: {en: "Nodes, the control plane, and its only gateway", ja: ノード、コントロールプレーン、唯一の窓口}
+minutes: 10
 steps:
 - title: {en: Look at the nodes, ja: ノードを確認する}
   explanation:
     en: |
       A **cluster** is a group of machines that you use as one. The **nodes** run your applications, and the **control plane** decides what runs where.
 
-      The control plane here is real. The nodes are simulated: they report to it as real ones do, but start no containers.
+      The control plane here is real. The nodes are simulated: they report to it as real ones do, but they are no real machines.
     ja: |
       **クラスター**は、複数のマシンを1つにまとめて扱う仕組みです。**ノード**がアプリケーションを実行し、**コントロールプレーン**が何をどこで動かすかを決めます。
 
-      ここで動いているコントロールプレーンは本物です。ノードはシミュレーションノードで、本物と同じように状態を報告しますが、コンテナは起動しません。
+      ここで動いているコントロールプレーンは本物です。ノードはシミュレーションノードで、実在するマシンではありませんが、本物と同じように状態を報告します。
   task:
     en: Run `kubectl get nodes` in the terminal. How many nodes are there?
     ja: ターミナルで`kubectl get nodes`を実行しましょう。ノードは何台ありますか？

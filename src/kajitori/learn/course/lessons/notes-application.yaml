@@ -3,13 +3,16 @@ kind: Lesson
 name: notes-application
 title: {en: A JavaScript application, ja: JavaScriptアプリケーション}
 summary: {en: With its database inside and outside the cluster, ja: データベースをクラスターの中と外に置く}
+minutes: 25
 requires: {containers: true}
 setup:
 - apiVersion: v1
   kind: ConfigMap
   metadata: {name: notes-settings}
   data:
-    settings.json: '{"title": "Notes", "greeting": "Written in JavaScript, kept in PostgreSQL."}'
+    settings.json: |
+      {"title": "Notes", "greeting": "Written in JavaScript, kept in PostgreSQL.",
+       "translations": {"ja": {"title": "メモ", "greeting": "JavaScriptで動き、PostgreSQLに保存します。", "add": "追加", "servedBy": "応答したPod:"}}}
 - apiVersion: v1
   kind: Secret
   metadata: {name: notes-database}
@@ -22,8 +25,30 @@ steps:
     ja: |
       Notes（`server.js`）は、データをPostgreSQLに保存するNode.jsのサーバーです。自身はデータを持たない（**ステートレス**な）ので、Podはいつ入れ替えても問題ありません。`Dockerfile`で**イメージ**にまとめてノードに渡すと、実行できるようになります。
   task:
-    en: Build the image with `docker build -t notes-web:1 .`, and give it to the nodes with `kind load docker-image notes-web:1`. Then apply `notes-web.yaml`.
-    ja: "`docker build -t notes-web:1 .`でイメージをビルドし、`kind load docker-image notes-web:1`でノードに読み込みます。そのあと、`notes-web.yaml`を適用しましょう。"
+    en: |
+      Build the image, give it to the nodes, and apply the manifest:
+
+      ```sh
+      docker build -t notes-web:1 .
+      ```
+      ```sh
+      kind load docker-image notes-web:1
+      ```
+      ```sh
+      kubectl apply -f notes-web.yaml
+      ```
+    ja: |
+      イメージをビルドしてノードに読み込み、マニフェストを適用しましょう。
+
+      ```sh
+      docker build -t notes-web:1 .
+      ```
+      ```sh
+      kind load docker-image notes-web:1
+      ```
+      ```sh
+      kubectl apply -f notes-web.yaml
+      ```
   hint:
     en: The dot is the directory with the Dockerfile. `ErrImageNeverPull` means that the nodes do not have the image yet.
     ja: 最後のドットは、Dockerfileのあるディレクトリです。`ErrImageNeverPull`は、イメージがまだノードにないことを示します。
@@ -65,13 +90,13 @@ steps:
         }
       }
 
-      function page(notes, title, greeting) {
+      function page(notes, language, { title, greeting, add = "Add", servedBy = "served by" }) {
         const rows = notes.map((n) => `<li>${escape(n.text)} <small>${escape(n.pod)}</small></li>`).join("\n");
-        return `<!doctype html><html lang="en"><meta charset="utf-8"><title>${escape(title)}</title>
+        return `<!doctype html><html lang="${language}"><meta charset="utf-8"><title>${escape(title)}</title>
       <style>body{font:16px/1.5 system-ui;max-width:40rem;margin:3rem auto;padding:0 1rem}small{color:#777}</style>
       <h1>${escape(title)}</h1><p>${escape(greeting)}</p>
-      <form method="post" action="notes"><input name="text" required maxlength="200" autofocus> <button>Add</button></form>
-      <ul>${rows}</ul><p><small>served by ${escape(os.hostname())}</small></p></html>`;
+      <form method="post" action="notes"><input name="text" required maxlength="200" autofocus> <button>${escape(add)}</button></form>
+      <ul>${rows}</ul><p><small>${escape(servedBy)} ${escape(os.hostname())}</small></p></html>`;
       }
 
       async function body(request) {
@@ -98,10 +123,11 @@ steps:
           const { rows } = await query("INSERT INTO notes(text, pod) VALUES($1, $2) RETURNING id", [text, os.hostname()]);
           return [303, "text/plain", `note ${rows[0].id}`, { Location: "./" }];
         },
-        "GET /": async () => {
-          const { title, greeting } = settings();
+        "GET /": async (request) => {
+          const { translations = {}, ...texts } = settings();
+          const language = Object.keys(translations).find((each) => request.headers["accept-language"]?.startsWith(each)) ?? "en";
           const { rows } = await query("SELECT text, pod FROM notes ORDER BY id DESC LIMIT 100");
-          return [200, "text/html; charset=utf-8", page(rows, title, greeting)];
+          return [200, "text/html; charset=utf-8", page(rows, language, { ...texts, ...translations[language] })];
         },
       };
 
@@ -270,12 +296,12 @@ steps:
     kubectl create ingress notes --rule='notes.localhost/*=web:80'
     curl notes.localhost/notes -d text=Hello
   outcome:
-    en: Reload the page a few times. Different pods respond, and all show the same notes.
-    ja: ページを何度か再読み込みしてみましょう。応答するPodが変わっても、同じメモが表示されます。
+    en: Reload the browser pane a few times. Different pods respond, and all show the same notes.
+    ja: ブラウザーペインを何度か再読み込みしてみましょう。応答するPodが変わっても、同じメモが表示されます。
 - title: {en: Delete the database's pod, ja: データベースのPodを削除する}
   task:
-    en: Delete the pod `database-0`, and reload the page when it is back.
-    ja: Pod `database-0`を削除し、作り直されたらページを再読み込みしましょう。
+    en: Delete the pod `database-0`, and reload the browser pane when it is back.
+    ja: Pod `database-0`を削除し、作り直されたらブラウザーペインを再読み込みしましょう。
   hint:
     en: Use `kubectl delete pod NAME`.
     ja: "`kubectl delete pod 名前`を使います。"

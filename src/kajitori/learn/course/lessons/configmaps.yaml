@@ -3,6 +3,7 @@ kind: Lesson
 name: configmaps
 title: {en: ConfigMaps, ja: ConfigMap}
 summary: {en: "Settings outside the image, and when they apply", ja: 設定をイメージから分離する}
+minutes: 10
 setup:
 - apiVersion: apps/v1
   kind: Deployment

@@ -3,6 +3,7 @@ kind: Lesson
 name: be-the-scheduler
 title: {en: Be the scheduler, ja: スケジューラーになってみる}
 summary: {en: "Stop it, and bind a pod by hand", ja: スケジューラーを止めて、Podを手で割り当てる}
+minutes: 10
 requires: {nodes: 2, containers: true}
 steps:
 - title: {en: Stop the scheduler, ja: スケジューラーを停止する}

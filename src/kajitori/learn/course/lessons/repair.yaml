@@ -3,6 +3,7 @@ kind: Lesson
 name: repair
 title: {en: Five broken applications, ja: 壊れた5つのアプリケーション}
 summary: {en: "Find each cause, and fix it", ja: 原因を突き止めて修復する}
+minutes: 25
 setup:
 - apiVersion: apps/v1
   kind: Deployment

@@ -1,0 +1,138 @@
+apiVersion: course.kajitori.io/v1
+kind: Lesson
+name: sidecars
+title: {en: Init containers and sidecars, ja: Initコンテナとサイドカー}
+summary: {en: Helpers that run before and beside an application, ja: アプリケーションの前や隣で動く補助コンテナ}
+minutes: 20
+requires: {containers: true}
+setup:
+- {apiVersion: v1, kind: Service, metadata: {name: site}, spec: {selector: {app: site}, ports: [{port: 80}]}}
+- apiVersion: v1
+  kind: Pod
+  metadata: {name: shop}
+  spec:
+    terminationGracePeriodSeconds: 1
+    initContainers:
+    - name: wait
+      image: busybox:1.37
+      command: [sh, -c, "until nslookup stock.lesson-sidecars.svc.cluster.local > /dev/null 2>&1; do echo waiting for the Service stock; sleep 3; done"]
+    containers: [{name: shop, image: "nginx:1.27"}]
+steps:
+- title: {en: Prepare files before the start, ja: 起動前にファイルを用意する}
+  explanation:
+    en: An **init container** runs to its end before the pod's other containers start. It can use another image, and pass files on through a volume.
+    ja: "**Initコンテナ**は、Podのほかのコンテナより先に起動し、処理を終えてから次に進みます。別のイメージを使うことができ、作ったファイルはボリュームで引き渡します。"
+  task:
+    en: In `site.yaml`, nginx serves an empty volume. Add an init container with the image `busybox:1.37` that writes `hello` into `index.html` of that volume. Apply the file, and try `curl site`.
+    ja: "`site.yaml`のnginxは、空のボリュームを配信しています。そのボリュームの`index.html`に`hello`と書き込むInitコンテナ（イメージは`busybox:1.37`）を追加しましょう。適用したら、`curl site`で確認します。"
+  hint:
+    en: "`initContainers` stands beside `containers`, and has the same fields. Mount the volume `pages` at `/work`, and use `command: [sh, -c, \"echo hello > /work/index.html\"]`."
+    ja: "`initContainers`は`containers`と同じ階層に、同じ形式で書きます。ボリューム`pages`を`/work`にマウントし、`command: [sh, -c, \"echo hello > /work/index.html\"]`を指定します。"
+  files:
+    site.yaml: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata:
+        name: site
+      spec:
+        selector:
+          matchLabels: {app: site}
+        template:
+          metadata:
+            labels: {app: site}
+          spec:
+            volumes:
+            - name: pages
+              emptyDir: {}
+            containers:
+            - name: web
+              image: nginx:1.27
+              volumeMounts:
+              - {name: pages, mountPath: /usr/share/nginx/html}
+  checks:
+  - text: {en: An init container of `site` has succeeded, ja: "`site`のInitコンテナが正常に終了している"}
+    expression: >-
+      readyPods.exists(p, p.metadata.labels.app == "site" &&
+      p.status.initContainerStatuses.exists(c, c.state.terminated.exitCode == 0))
+  - text: {en: The page says `hello`, ja: ページに`hello`と表示される}
+    url: http://site
+    expression: responses.all(r, r.body.trim() == "hello")
+  solution: |
+    cat >> site.yaml <<EOF
+          initContainers:
+          - name: prepare
+            image: busybox:1.37
+            command: [sh, -c, "echo hello > /work/index.html"]
+            volumeMounts:
+            - {name: pages, mountPath: /work}
+    EOF
+    kubectl apply -f site.yaml
+  outcome:
+    en: The image of nginx is unchanged. Every new pod runs the init container again, so it must be safe to repeat.
+    ja: nginxのイメージは変更していません。InitコンテナはPodが作られるたびに実行されるため、何度実行しても問題のない処理にします。
+- title: {en: Find out what a pod waits for, ja: Podが何を待っているかを調べる}
+  explanation:
+    en: Until an init container succeeds, the pod's status is `Init:0/1`, and its application does not start. This lets a pod wait for something that it needs.
+    ja: Initコンテナが成功するまで、Podの状態は`Init:0/1`のままで、アプリケーションは起動しません。これを利用して、必要なものがそろうのを待てます。
+  task:
+    en: The pod `shop` does not start. Read the log of its init container, and create what it waits for. Leave the pod as it is.
+    ja: Pod `shop`が起動しません。Initコンテナのログを読み、待っているものを作成しましょう。Podは変更しないでください。
+  hint:
+    en: "`kubectl logs shop -c wait` chooses the container. `kubectl create service clusterip NAME --tcp=80` creates a Service."
+    ja: "`kubectl logs shop -c wait`のように、`-c`でコンテナを選びます。Serviceは`kubectl create service clusterip 名前 --tcp=80`で作成できます。"
+  checks:
+  - text: {en: The pod `shop` has got past its init container, ja: Pod `shop`のInitコンテナが完了している}
+    expression: readyPods.exists(p, p.metadata.name == "shop" && has(p.spec.initContainers))
+  solution: |
+    kubectl logs shop -c wait
+    kubectl create service clusterip stock --tcp=80
+  outcome:
+    en: The Service has no pods, but its name resolves, and the init container asked for nothing more. A real one would wait for a response.
+    ja: このServiceにはPodがありませんが、名前は解決できます。Initコンテナが確認していたのは、それだけでした。実際の運用では、応答が返るまで待つようにします。
+- title: {en: Turn a helper into a sidecar, ja: 補助コンテナをサイドカーにする}
+  explanation:
+    en: "A **sidecar** is an init container with `restartPolicy: Always`. It starts before the application, keeps running beside it, and is stopped when the application has ended. Log shippers and proxies run this way."
+    ja: "**サイドカー**は、`restartPolicy: Always`を指定したInitコンテナです。アプリケーションより先に起動して隣で動き続け、アプリケーションが終わると停止されます。ログの転送やプロキシに使われます。"
+  task:
+    en: Apply `report.yaml`. The Job never completes, because the container `shipper` never ends. Make `shipper` a sidecar, and create the Job again with `kubectl replace --force -f report.yaml`.
+    ja: "`report.yaml`を適用すると、コンテナ`shipper`が終了しないため、Jobはいつまでも完了しません。`shipper`をサイドカーに変更し、`kubectl replace --force -f report.yaml`でJobを作り直しましょう。"
+  hint:
+    en: "Write `initContainers:` above `- name: shipper`, and give that container `restartPolicy: Always`."
+    ja: "`- name: shipper`の上に`initContainers:`と書き、そのコンテナに`restartPolicy: Always`を追加します。"
+  files:
+    report.yaml: |
+      apiVersion: batch/v1
+      kind: Job
+      metadata:
+        name: report
+      spec:
+        template:
+          spec:
+            restartPolicy: Never
+            terminationGracePeriodSeconds: 2
+            volumes:
+            - name: logs
+              emptyDir: {}
+            containers:
+            - name: report
+              image: busybox:1.37
+              command: [sh, -c, "echo 42 orders >> /logs/report.log; sleep 3"]
+              volumeMounts:
+              - {name: logs, mountPath: /logs}
+            - name: shipper
+              image: busybox:1.37
+              command: [sh, -c, "touch /logs/report.log; tail -f /logs/report.log"]
+              volumeMounts:
+              - {name: logs, mountPath: /logs}
+  checks:
+  - text: {en: "`shipper` is a sidecar", ja: "`shipper`がサイドカーになっている"}
+    expression: jobs.report.spec.template.spec.initContainers.exists(c, c.name == "shipper" && c.restartPolicy == "Always")
+  - text: {en: The Job has succeeded, ja: Jobが成功している}
+    expression: jobs.report.status.succeeded == 1
+  solution: |
+    sed -i 's/^      - name: shipper/      initContainers:\n&\n        restartPolicy: Always/' report.yaml
+    kubectl delete job report --ignore-not-found
+    kubectl apply -f report.yaml
+  outcome:
+    en: "`kubectl logs job/report -c shipper` shows the line that the sidecar read from the shared volume."
+    ja: "`kubectl logs job/report -c shipper`で、サイドカーが共有ボリュームから読んだ行を確認できます。"
