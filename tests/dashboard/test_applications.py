@@ -203,7 +203,9 @@ def test_the_lesson_runs_the_notes_with_the_database_inside_and_then_outside(bro
         assert run(page, "docker exec $(docker ps -q) psql -U postgres -Atc 'SELECT text FROM notes'") == "outside\n"
 
 
-@pytest.mark.parametrize("commit", [pytest.param("37a138ee", marks=exhaustive), "88fd1c5a"])
+@pytest.mark.parametrize(
+    "commit", [*(pytest.param(each, marks=exhaustive) for each in ("37a138ee", "88fd1c5a")), "11ff1c43"]
+)
 def test_a_playground_that_an_earlier_release_saved_opens(browser, site, commit):
     """`tools/generate/saved_playground.py` has recorded them."""
     with new_tab(browser) as page:
@@ -213,6 +215,10 @@ def test_a_playground_that_an_earlier_release_saved_opens(browser, site, commit)
         until_ready(page)
         until_responds(page, "web")
         assert "Bound" in run(page, "kubectl get -f db.yaml")
-        if commit == "88fd1c5a":  # the first with containers
+        if commit != "37a138ee":  # which had no containers
             run(page, "until kubectl exec db -- pg_isready; do sleep 0.5; done")
             assert run(page, "kubectl exec db -- cat /var/lib/postgresql/data/note") == "kept\n"
+        if commit == "11ff1c43":  # within a lesson, whose files were in the home directory
+            assert run(page, "kubectl exec db -- psql -U postgres -Atc 'TABLE kept'") == "42\n"
+            shows(page, "Open pod.yaml", "Restore the original", within=".task")
+            assert run(page, "pwd; tail -n 1 pod.yaml") == "/root\n# edited\n"

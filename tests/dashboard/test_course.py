@@ -105,7 +105,7 @@ def test_a_teachers_text_stays_text(page):
         ["前の行と次の行", "two", "three"]
     )
     Panel(page).press("All lessons")
-    expect(page.locator(".lessons li")).to_have_count(22)
+    expect(page.locator(".lessons li")).to_have_count(28)
     assert accessibility_faults(page) == []
 
 

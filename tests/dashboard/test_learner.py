@@ -7,7 +7,7 @@ import pytest
 from playwright.sync_api import expect
 
 from kajitori.learn.course.catalogue import BUILT_IN
-from tests.support.dashboard import accessibility_faults, press, watched
+from tests.support.dashboard import accessibility_faults, drop, press, watched
 from tests.support.lessons import lesson_text
 from tools.harness.course import Panel
 from tools.harness.dashboard import Terminal
@@ -111,10 +111,7 @@ def test_a_dropped_folder_keeps_its_paths_and_replaces_nothing(page, terminal, t
         (tmp_path / "book" / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "book" / name).write_text(text)
     terminal.run("mkdir book; echo mine > book/notes.txt")
-    session = page.context.new_cdp_session(page)
-    data = {"items": [], "files": [str(tmp_path / "book")], "dragOperationsMask": 1}
-    for kind in ("dragEnter", "dragOver", "drop"):
-        session.send("Input.dispatchDragEvent", {"type": kind, "x": 400, "y": 300, "data": data})
+    drop(page, tmp_path / "book")
     expect(page.locator(".editor-pane .callout")).to_contain_text("Added 121 files")
     expect(page.locator(".editor-pane .callout")).to_contain_text("book/logo.png")
     assert terminal.run("cat book/notes.txt book/notes-2.txt") == "mine\ntheirs"

@@ -137,3 +137,11 @@ def accessibility_faults(page, *rules):
     options = {"resultTypes": ["violations"], "preload": False} | ({"runOnly": list(rules)} if rules else {})
     summary = "({violations}) => violations.flatMap(v => v.nodes.map(n => `${v.id}: ${n.html} ${n.failureSummary}`))"
     return page.evaluate(f"options => axe.run(options).then({summary})", options)
+
+
+def drop(page, path):
+    """Drags a file or a folder onto the page."""
+    session = page.context.new_cdp_session(page)
+    data = {"items": [], "files": [str(path)], "dragOperationsMask": 1}
+    for kind in ("dragEnter", "dragOver", "drop"):
+        session.send("Input.dispatchDragEvent", {"type": kind, "x": 400, "y": 300, "data": data})

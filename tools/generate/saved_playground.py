@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 from kajitori.app.playground.transcript import opened, type_lines
+from tools.harness.course import Panel
 
 COMMANDS = """
 kubectl create deployment web --image=nginx --port=80 && kubectl expose deployment web
@@ -18,6 +19,7 @@ cat > db.yaml <<END
 END
 kubectl apply -f db.yaml && kubectl wait --for=condition=Ready pod --all --timeout=120s
 kubectl exec db -- sh -c 'echo kept > /var/lib/postgresql/data/note'
+until kubectl exec db -- psql -U postgres -c 'CREATE TABLE kept AS SELECT 42'; do sleep 1; done
 sleep 3
 """
 _READ = """async () => {
@@ -35,4 +37,6 @@ _READ = """async () => {
 if __name__ == "__main__":
     with opened(Path(sys.argv[1])) as page:
         print(*type_lines(page, COMMANDS.splitlines()), sep="")
+        Panel(page).start("Pods and containers")
+        print(*type_lines(page, ["echo '# edited' >> pod.yaml; sleep 2"]), sep="")
         Path(sys.argv[2]).write_bytes(lzma.compress(page.evaluate(_READ).encode()))

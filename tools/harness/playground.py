@@ -1,7 +1,7 @@
 """The exported playground on a plain file server, below a path, and a tab that shows it."""
 
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -27,7 +27,7 @@ class Site:
 
 
 @contextmanager
-def exported_site() -> Iterator[Site]:
+def exported_site(build: Callable[[Path], object] = export) -> Iterator[Site]:
     class Handler(SimpleHTTPRequestHandler):
         def send_header(self, keyword: str, value: str) -> None:
             if keyword == "Content-Length":
@@ -38,7 +38,7 @@ def exported_site() -> Iterator[Site]:
             """Logs nothing."""
 
     with TemporaryDirectory() as root:
-        export((site := Site(Path(root, PATH))).directory)
+        build((site := Site(Path(root, PATH))).directory)
         with ThreadingHTTPServer(("127.0.0.1", 0), partial(Handler, directory=root)) as server:
             site.url = f"http://127.0.0.1:{server.server_port}/{PATH.replace(' ', '%20')}/"
             threading.Thread(target=server.serve_forever, daemon=True).start()

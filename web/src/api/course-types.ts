@@ -7,6 +7,11 @@ export interface LessonSummary {
   name: string;
   title: LessonText;
   summary: LessonText;
+  chapter: LessonText;
+  /** 0 if unknown. It is the limit of a timed lesson. */
+  minutes: number;
+  isTimed: boolean;
+  stepCount: number;
 }
 
 export interface LessonStep {

@@ -143,7 +143,8 @@ export interface FindingTexts {
 }
 
 export interface Cause extends FindingTexts {
-  ja: FindingTexts;
+  /** `original` is the English message, if it has a detail that the translation lacks. */
+  ja: FindingTexts & { original: string };
   category: string;
   reason: string;
   check: string;
@@ -156,14 +157,18 @@ export interface Cause extends FindingTexts {
   change: PrecedingChange | null;
 }
 
-export interface Scan {
+export interface WithNotes {
+  notes: string[];
+  ja: { notes: string[] };
+}
+
+export interface Scan extends WithNotes {
   ok: boolean;
   findings: (Cause & { affected: string[]; affectedCount: number })[];
   progressing: Scan["findings"];
-  notes: string[];
 }
 
-export interface Explanation {
+export interface Explanation extends WithNotes {
   kind: string;
   namespace: string;
   name: string;
@@ -172,15 +177,13 @@ export interface Explanation {
   state: WhyState;
   causes: Cause[];
   decision: Decision | null;
-  notes: string[];
   similar: number;
   children: Explanation[];
 }
 
-export interface Chain {
+export interface Chain extends WithNotes {
   subject: string;
   ok: boolean;
-  notes: string[];
   hops: {
     kind: string;
     namespace: string;
@@ -311,6 +314,8 @@ type Nothing = Record<string, never>;
 /** The parameters and the result of each call in `kajitori/dashboard/calls.py`. */
 export interface Calls extends CourseCalls {
   browse: [PageRequest & { origin: string; language: string }, PageResponse];
+  /** Only the playground has it. */
+  savedCluster: [Nothing, unknown];
   about: [Nothing, About];
   contexts: [Nothing, { names: string[]; first: string }];
   search: [

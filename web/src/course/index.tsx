@@ -4,6 +4,7 @@ import { param, setParams } from "../lib/router";
 import { t } from "../lib/text";
 import { Icon } from "../ui/icon";
 import { lazy } from "../ui/status";
+import { Deadline } from "./attempt";
 import { isOpen, shown } from "./progress";
 
 const Panel = lazy(() => import("./panel"));
@@ -29,10 +30,14 @@ export function Course() {
     shown.value = linked;
     setParams({ lesson: "", step: "" });
   }, [linked]);
-  if (!isOpen.value) return null;
   return (
-    <aside class="course" aria-label={t("Lessons", "レッスン")}>
-      <Panel />
-    </aside>
+    <>
+      <Deadline />
+      {isOpen.value && (
+        <aside class="course" aria-label={t("Lessons", "レッスン")}>
+          <Panel />
+        </aside>
+      )}
+    </>
   );
 }

@@ -1,7 +1,7 @@
 /** One lesson: its start page, or its steps. */
-import { useState } from "preact/hooks";
-import { canWrite, oneNamespace } from "../api/cluster";
-import type { Lesson, LessonStep, LessonSummary } from "../api/course-types";
+import { useEffect, useState } from "preact/hooks";
+import { canWrite } from "../api/cluster";
+import type { Lesson, LessonSummary } from "../api/course-types";
 import { call } from "../api/http";
 import { useAction } from "../api/use-action";
 import { useCall } from "../api/use-call";
@@ -10,17 +10,24 @@ import { IS_PLAYGROUND } from "../lib/site";
 import { t } from "../lib/text";
 import { CommandLine } from "../ui/controls";
 import { Await, ProblemNote } from "../ui/status";
-import { openFile, showPane, showsEditor, showsTerminal } from "../workbench";
-import { completed, progress, shown } from "./progress";
+import { showPane, showsEditor, showsTerminal } from "../workbench";
+import { openFiles } from "./files";
+import { completed, firstSteps, leaveLesson, progress, recordSolved, shown, solvedSteps } from "./progress";
 import { Line, Pictures, Prose } from "./prose";
 import { Step } from "./step";
+import { type Mark, NamespaceNote, pageOf, StepList } from "./step-list";
+import { TimedSteps } from "./timed";
 
-const pageOf = (lesson: Lesson) =>
-  href(lesson.page === "overview" ? [] : [lesson.page], { namespace: lesson.namespace });
-
-function openFiles(step: LessonStep | undefined): void {
-  for (const [name, text] of Object.entries(step?.files ?? {})) openFile(name, text);
+function begin(lesson: Lesson, run: string): void {
+  const { name, namespace, steps, minutes, isTimed } = lesson;
+  const hasFiles = steps.some((step) => Object.keys(step.files).length > 0);
+  const attempt = isTimed ? { lesson: name, steps: steps.length, endsAt: Date.now() + minutes * 60_000 } : undefined;
+  progress.value = { run, step: 0, memory: {}, folder: hasFiles ? namespace : undefined, attempt };
+  showsTerminal.value = true;
+  showsEditor.value = false;
+  for (const step of isTimed ? steps : steps.slice(0, 1)) openFiles(step);
   showPane("lesson");
+  navigate(pageOf(lesson));
 }
 
 function finish(lesson: Lesson, next: LessonSummary | undefined): void {
@@ -36,12 +43,8 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
   const start = (lesson: Lesson) =>
     starting.run(async () => {
       const run = await call("startLesson", { lesson: name });
-      progress.value = { run, step: 0, memory: {} };
+      begin(lesson, run);
       setStarted(run);
-      showsTerminal.value = true;
-      showsEditor.value = false;
-      openFiles(lesson.steps[0]);
-      navigate(pageOf(lesson));
     });
   const lose = () => {
     setStarted("");
@@ -52,14 +55,24 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
     <Pictures.Provider value={result.data?.pictures ?? {}}>
       <Await result={result}>
         {(lesson) => {
-          const { run, step } = progress.value;
+          const { run, step, attempt } = progress.value;
           const isRunning = run !== "" && run === (started || lesson.run) && step < lesson.steps.length;
+          if (isRunning && !starting.isBusy && attempt)
+            return <TimedSteps lesson={lesson} attempt={attempt} onRestart={() => start(lesson)} />;
           if (isRunning && !starting.isBusy)
             return <Steps key={run} lesson={lesson} next={next} onLost={lose} onRestart={() => start(lesson)} />;
           if (lesson.missing === "etcd") return <Reading lesson={lesson} next={next} />;
           return (
             <div class="course-body">
               <Prose text={lesson.summary} />
+              {lesson.isTimed && (
+                <p class="callout">
+                  {t(
+                    `You have ${lesson.minutes} minutes for ${lesson.stepCount} tasks, in any order. The clock cannot be paused. You see the checks and the solutions after the end.`,
+                    `制限時間は${lesson.minutes}分で、${lesson.stepCount}問を好きな順に解きます。時計は止められません。判定と解答は、終了後に表示されます。`,
+                  )}
+                </p>
+              )}
               <ol class="outline">
                 {lesson.steps.map((each, place) => (
                   <li key={place}>
@@ -135,8 +148,8 @@ function Requirements({ lesson }: { lesson: Lesson }) {
       <>
         <p>
           {t(
-            "This lesson runs commands in containers, so it needs the playground:",
-            "このレッスンではコンテナの中でコマンドを実行するため、プレイグラウンドが必要です。",
+            "This lesson uses simulated containers or components that you can stop, which only the playground has:",
+            "このレッスンでは、プレイグラウンドにしかない機能（コンテナのシミュレーションや、コンポーネントの停止）を使います。",
           )}
         </p>
         <CommandLine words={["kajitori", "playground"]} />
@@ -172,48 +185,37 @@ function Requirements({ lesson }: { lesson: Lesson }) {
 
 function Steps(props: { lesson: Lesson; next: LessonSummary | undefined; onLost(): void; onRestart(): void }) {
   const { lesson, next, onLost, onRestart } = props;
-  const { run, step: current, memory, next: nextMemory } = progress.value;
+  const { step: current, memory, next: nextMemory } = progress.value;
   const [reviewed, setReviewed] = useState<number | null>(null);
   const place = reviewed ?? current;
   const isLast = place === lesson.steps.length - 1;
   const go = (to: number) => setReviewed(to === current ? null : to);
+  const doneCount = current + Number(nextMemory !== undefined);
+  useEffect(() => {
+    // Starting again takes away no step that was once finished.
+    if (doneCount > solvedSteps(lesson).length) recordSolved(lesson.name, firstSteps(doneCount));
+  }, [lesson, doneCount]);
   function onward(): void {
     if (place < current) go(place + 1);
-    else if (isLast) finish(lesson, next);
-    else {
-      progress.value = { run, step: current + 1, memory: nextMemory ?? memory };
+    else if (isLast) {
+      finish(lesson, next);
+      leaveLesson();
+    } else {
+      progress.value = { ...progress.value, step: current + 1, memory: nextMemory ?? memory, next: undefined };
       openFiles(lesson.steps[current + 1]);
+      showPane("lesson");
     }
   }
+  const markOf = (number: number): Mark => (number < doneCount ? "ok" : number > current ? "locked" : "");
   return (
     <>
-      <ol class="progress">
-        {lesson.steps.map((_, number) => (
-          <li key={number}>
-            <button
-              type="button"
-              class={number < current || (number === current && nextMemory) ? "ok" : ""}
-              aria-label={`${t("Step", "ステップ")} ${number + 1}`}
-              aria-current={number === place ? "step" : undefined}
-              disabled={number > current}
-              onClick={() => go(number)}
-            >
-              {number + 1}
-            </button>
-          </li>
-        ))}
-        <li>
-          <button type="button" class="link" onClick={onRestart}>
-            {t("Start again", "やり直す")}
-          </button>
-        </li>
-      </ol>
-      {oneNamespace() !== lesson.namespace && (
-        <p class="callout">
-          {t("The terminal is in another namespace.", "ターミナルのNamespaceが、レッスンと異なります。")}
-          <a href={pageOf(lesson)}>{t(`Switch to ${lesson.namespace}`, `${lesson.namespace}に切り替える`)}</a>
-        </p>
-      )}
+      <StepList
+        marks={lesson.steps.map((_, number) => markOf(number))}
+        place={place}
+        onChoose={go}
+        onRestart={onRestart}
+      />
+      <NamespaceNote lesson={lesson} />
       <Step key={place} lesson={lesson} place={place} onLost={onLost}>
         <button type="button" class="primary" onClick={onward}>
           {isLast ? t("Finish the lesson", "レッスンを終える") : t("Next step", "次のステップへ")}

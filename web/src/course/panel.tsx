@@ -1,20 +1,13 @@
-import { canWrite, kindOf } from "../api/cluster";
-import type { LessonSummary } from "../api/course-types";
-import { call } from "../api/http";
-import { useRows } from "../api/rows";
-import { useAction } from "../api/use-action";
 import { useCall } from "../api/use-call";
-import { href, navigate, param } from "../lib/router";
 import { t } from "../lib/text";
 import { IconButton } from "../ui/controls";
-import { Icon } from "../ui/icon";
-import { Await, ProblemNote } from "../ui/status";
+import { Await } from "../ui/status";
 import { LessonView } from "./lesson";
-import { completed, isOpen, shown } from "./progress";
+import { List } from "./list";
+import { isOpen, shown } from "./progress";
 import { Line } from "./prose";
 import { useSiteLessons } from "./site-lessons";
 
-const LABEL = "kajitori.dev/lesson";
 /** Links to the lessons of earlier releases keep working. */
 const RENAMED = new Map([
   ["healing", "replicasets"],
@@ -63,55 +56,5 @@ export default function Panel() {
         );
       }}
     </Await>
-  );
-}
-
-function List({ items, problems }: { items: LessonSummary[]; problems: string[] }) {
-  const { rows } = useRows({ kind: kindOf("namespaces"), labels: LABEL });
-  const running = rows.filter((row) => !row.cells.includes("Terminating")).map((row) => row.name);
-  const cleaning = useAction();
-  const cleanUp = async () => {
-    await call("endLesson", {});
-    if (running.includes(param("namespace"))) navigate(href([], { namespace: "" }));
-  };
-  return (
-    <div class="course-body">
-      {problems.map((message) => (
-        <ProblemNote key={message} problem={{ code: 400, reason: "", message }} />
-      ))}
-      <ol class="lessons">
-        {items.map((lesson, place) => (
-          <li key={lesson.name}>
-            <button type="button" onClick={() => show(lesson.name)}>
-              {completed.value.includes(lesson.name) ? (
-                <span class="number ok" role="img" aria-label={t("Completed", "完了")}>
-                  <Icon name="check" />
-                </span>
-              ) : (
-                <span class="number">{place + 1}</span>
-              )}
-              <span>
-                <strong>
-                  <Line text={lesson.title} />
-                </strong>
-                <small>
-                  <Line text={lesson.summary} />
-                </small>
-              </span>
-              {running.includes(`lesson-${lesson.name}`) && <span class="badge waiting">{t("Started", "実行中")}</span>}
-            </button>
-          </li>
-        ))}
-      </ol>
-      {running.length > 0 && canWrite() && (
-        <div class="buttons">
-          <button type="button" aria-disabled={cleaning.isBusy} onClick={() => cleaning.run(cleanUp)}>
-            {t("Clean up", "クリーンアップ")}
-          </button>
-          <small class="muted">{t(`Deletes ${running.join(", ")}.`, `${running.join("、")}を削除します。`)}</small>
-        </div>
-      )}
-      {cleaning.problem && <ProblemNote problem={cleaning.problem} />}
-    </div>
   );
 }

@@ -1,6 +1,20 @@
 /** Where the learner is. It survives navigation and a reload. */
 import { IS_PLAYGROUND } from "../lib/site";
 import { stored } from "../lib/storage";
+import { isListOf, isRecord, isText } from "../lib/validation";
+
+/** The same bound is in `kajitori/learn/course/lesson.py`. */
+export const STEPS_MAX = 30;
+
+/** The run of a timed lesson. */
+export interface Attempt {
+  lesson: string;
+  steps: number;
+  /** In milliseconds since 1970, so the time also passes while the page is closed. */
+  endsAt: number;
+  /** Whether each check of each step was met at the end. Missing until then. */
+  met?: boolean[][];
+}
 
 export interface Progress {
   /** It counts only while the cluster has this run of a lesson. */
@@ -10,16 +24,56 @@ export interface Progress {
   memory: { value?: unknown };
   /** The memory for the next step, once this one is done. Later changes of the cluster do not undo that. */
   next?: { value?: unknown };
+  /** The folder with the lesson's files, which terminals enter. Earlier releases kept them in the home directory. */
+  folder?: string;
+  attempt?: Attempt;
 }
 
-const isText = (value: unknown) => typeof value === "string";
+export const isLessonName = (value: unknown): value is string => isText(value) && /^[a-z0-9-]{1,60}$/.test(value);
+/** A place in a lesson, or its number of steps. */
+export const isStep = (value: unknown): value is number =>
+  Number.isInteger(value) && Number(value) >= 0 && Number(value) <= STEPS_MAX;
+
+function isAttempt(value: unknown): boolean {
+  if (!isRecord(value)) return false;
+  const hasValidResult = value.met === undefined || isListOf(value.met, Array.isArray);
+  return isLessonName(value.lesson) && isStep(value.steps) && Number.isFinite(value.endsAt) && hasValidResult;
+}
+
 function isProgress(value: unknown): boolean {
-  const { run, step, memory } = (value ?? {}) as Partial<Progress>;
-  return isText(run) && Number.isInteger(step) && memory instanceof Object;
+  if (!isRecord(value)) return false;
+  const { run, step, memory, next = {}, folder = "none", attempt } = value;
+  const hasMemory = isRecord(memory) && isRecord(next);
+  return (
+    isText(run) && isStep(step) && hasMemory && isLessonName(folder) && (attempt === undefined || isAttempt(attempt))
+  );
 }
 
 export const isOpen = stored("course", IS_PLAYGROUND, (value) => typeof value === "boolean");
 /** The name of the lesson in the panel; empty for the list. */
 export const shown = stored("lesson", "", isText);
 export const progress = stored<Progress>("progress", { run: "", step: 0, memory: {} }, isProgress);
-export const completed = stored<string[]>("completed", [], (value) => Array.isArray(value) && value.every(isText));
+export const completed = stored<string[]>("completed", [], (value) => isListOf(value, isText));
+/** The places of the finished steps of each lesson that was begun. A timed lesson has those of its last attempt. */
+export const solved = stored<{ lesson: string; steps: number[] }[]>("solved", [], (value) =>
+  isListOf(value, (each) => isRecord(each) && isText(each.lesson) && isListOf(each.steps, isStep)),
+);
+/** The learner's scoring function, after the text from which it began. */
+export const scoringDraft = stored("scoring", ["", ""], (value) => isListOf(value, isText));
+
+export const firstSteps = (count: number) => Array.from({ length: count }, (_, place) => place);
+
+/** Earlier releases recorded only whole lessons. */
+export function solvedSteps({ name, stepCount }: { name: string; stepCount: number }): number[] {
+  const steps = solved.value.find((each) => each.lesson === name)?.steps;
+  return steps?.filter((place) => place < stepCount) ?? (completed.value.includes(name) ? firstSteps(stepCount) : []);
+}
+
+export function recordSolved(lesson: string, steps: number[]): void {
+  solved.value = [...solved.value.filter((each) => each.lesson !== lesson), { lesson, steps }];
+}
+
+/** Ends the run, so that terminals return to the home directory. */
+export function leaveLesson(): void {
+  progress.value = { run: "", step: 0, memory: {} };
+}

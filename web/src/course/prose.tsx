@@ -5,6 +5,7 @@ import type { LessonText } from "../api/course-types";
 import { language } from "../lib/preferences";
 import { IS_PLAYGROUND, siteUrl } from "../lib/site";
 import { t } from "../lib/text";
+import { putOnPrompt } from "../workbench";
 
 /** The text in the page's language, or else in the one that the lesson has. */
 function chosen(text: LessonText): [text: string, language: string | undefined] {
@@ -12,9 +13,36 @@ function chosen(text: LessonText): [text: string, language: string | undefined] 
   return [text[found] ?? "", found || undefined];
 }
 
+export const inLanguage = (text: LessonText) => chosen(text)[0];
+
 /** A line that ends after the hyphen of `-f` would read as `- f`. */
 const words = (code: string) =>
   code.split(/(\s+)/).map((part, place) => (place % 2 ? part : <span key={place}>{part}</span>));
+
+const COMMAND = /^(kubectl|kajitori|etcdctl|curl|docker|kind|open|sh|cat|kill) \S/;
+
+/** Code that is a command goes to the terminal's prompt when it is pressed. The learner runs it there. */
+function Code({ text, children }: { text: string; children: ComponentChildren }) {
+  if (!COMMAND.test(text)) return <code>{children}</code>;
+  const press = (event: KeyboardEvent) => {
+    if (event.key !== "Enter" && event.key !== " ") return;
+    event.preventDefault();
+    putOnPrompt(text);
+  };
+  return (
+    // biome-ignore lint/a11y/useSemanticElements: a button element cannot wrap across the lines of a sentence
+    <span
+      class="tappable"
+      role="button"
+      tabIndex={0}
+      title={t("Copy to the terminal", "ターミナルに入力する")}
+      onClick={() => getSelection()?.isCollapsed && putOnPrompt(text)}
+      onKeyDown={press}
+    >
+      <code>{children}</code>
+    </span>
+  );
+}
 
 /** The pictures that came with the lesson. Those of a site's own lessons are files of the site. */
 export const Pictures = createContext<Record<string, string>>({});
@@ -33,20 +61,25 @@ function Reference({ written }: { written: string }) {
   if (/^https?:\/\//i.test(target))
     return (
       <a href={target} target="_blank" rel="noreferrer">
-        {inline(label || target)}
+        {inline(label || target, true)}
       </a>
     );
   return mark && PICTURE_NAME.test(target) ? <Picture name={target} alt={label} /> : written;
 }
 
-function inline(text: string): ComponentChildren {
+/** `isLabel` is for text within a link or a button, where nothing else can be pressed. */
+function inline(text: string, isLabel = false): ComponentChildren {
   return text.split(/(`[^`]+`|\*\*[^*]+\*\*|!?\[[^[\]]*\]\((?:[^\s()]|\([^\s()]*\))+\))/).map((part, place) => {
     if (place % 2 === 0) return part;
     if (part.endsWith(")")) return <Reference key={place} written={part} />;
-    return part.startsWith("`") ? (
-      <code key={place}>{words(part.slice(1, -1))}</code>
+    if (part.startsWith("*")) return <strong key={place}>{inline(part.slice(2, -2), isLabel)}</strong>;
+    const code = part.slice(1, -1);
+    return isLabel ? (
+      <code key={place}>{words(code)}</code>
     ) : (
-      <strong key={place}>{inline(part.slice(2, -2))}</strong>
+      <Code key={place} text={code}>
+        {words(code)}
+      </Code>
     );
   });
 }
@@ -71,7 +104,7 @@ function paragraph(text: string, key: string): ComponentChildren {
 /** For a button or a heading, so links and pictures are reduced to their labels. */
 export function Line({ text }: { text: LessonText }) {
   const [line, lang] = chosen(text);
-  return <span lang={lang}>{inline(line.replace(/!?\[([^[\]]*)\]\(\S+\)/g, "$1"))}</span>;
+  return <span lang={lang}>{inline(line.replace(/!?\[([^[\]]*)\]\(\S+\)/g, "$1"), true)}</span>;
 }
 
 export function Prose({ text }: { text: LessonText | undefined }) {
@@ -80,7 +113,12 @@ export function Prose({ text }: { text: LessonText | undefined }) {
   return (
     <div class="prose" lang={lang}>
       {whole.split(/^```.*\n([\s\S]*?)\n```$/m).map((part, place) => {
-        if (place % 2 === 1) return <pre key={place}>{part}</pre>;
+        if (place % 2 === 1)
+          return (
+            <pre key={place}>
+              <Code text={part}>{part}</Code>
+            </pre>
+          );
         const paragraphs = part.split(/\n\s*\n/).map((each) => each.trim());
         return paragraphs.filter(Boolean).map((each, number) => paragraph(each, `${place}/${number}`));
       })}

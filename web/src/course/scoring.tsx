@@ -3,15 +3,12 @@ import { useCallback } from "preact/hooks";
 import { call } from "../api/http";
 import { useAction } from "../api/use-action";
 import { useCall } from "../api/use-call";
-import { stored } from "../lib/storage";
 import { t } from "../lib/text";
 import { Code } from "../ui/code";
 import { HealthBadge } from "../ui/health";
 import { Scroller, Table } from "../ui/layout";
 import { ProblemNote } from "../ui/status";
-
-/** The edited text, with the one from which it began. */
-const draft = stored("scoring", ["", ""], (value) => Array.isArray(value) && value.every((e) => typeof e === "string"));
+import { scoringDraft as draft } from "./progress";
 
 export function Scoring({ lesson, start }: { lesson: string; start: string }) {
   const source = (draft.value[0] === start ? draft.value[1] : undefined) ?? start;

@@ -29,13 +29,15 @@ async function load(): Promise<string[]> {
   return [...problems, ...(await call("siteLessons", files))];
 }
 
-/** The errors of those that cannot be used; null while they load. */
+/** Loads them once. Returns the errors of those that cannot be used. */
+export function loadSiteLessons(): Promise<string[]> {
+  loading ??= IS_PLAYGROUND ? load().catch((error) => [problemOf(error).message]) : Promise.resolve([]);
+  return loading;
+}
+
+/** The same errors; null while they load. */
 export function useSiteLessons(): string[] | null {
-  const [problems, setProblems] = useState<string[] | null>(IS_PLAYGROUND ? null : []);
-  useEffect(() => {
-    if (!IS_PLAYGROUND) return;
-    loading ??= load().catch((error) => [problemOf(error).message]);
-    void loading.then(setProblems);
-  }, []);
+  const [problems, setProblems] = useState<string[] | null>(null);
+  useEffect(() => void loadSiteLessons().then(setProblems), []);
   return problems;
 }

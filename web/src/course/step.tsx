@@ -8,8 +8,8 @@ import { t } from "../lib/text";
 import { Icon } from "../ui/icon";
 import { Notes, Scroller } from "../ui/layout";
 import { ProblemNote } from "../ui/status";
-import { commandsEnded, openFile, putOnPrompt } from "../workbench";
-import { files } from "../workbench/files";
+import { commandsEnded, putOnPrompt } from "../workbench";
+import { Files } from "./files";
 import { Load } from "./load";
 import { progress } from "./progress";
 import { Line, Prose } from "./prose";
@@ -122,7 +122,7 @@ function nameReadyPods({ what, value }: StepResult["saw"][0][0]) {
   return { what: ofPod.replace(/^(size\()?readyPods\)?$/, t("ready pods", "ReadyなPod")), value };
 }
 
-function Check(props: {
+export function Check(props: {
   check: LessonStep["checks"][0];
   saw: StepResult["saw"][0];
   isMet: boolean;
@@ -164,8 +164,8 @@ function Check(props: {
             saw.map(nameReadyPods).map(({ what, value }) => (
               <small key={what} class="saw">
                 {value === null
-                  ? t(`Now: ${what} does not exist`, `現在: ${what}はありません`)
-                  : `${t("Now", "現在")}: ${what} → ${value}`}
+                  ? t(`Now: ${what} does not exist`, `現在、${what}はありません`)
+                  : t(`Now: ${what} → ${value}`, `現在、${what}は ${value} です`)}
               </small>
             ))}
         </span>
@@ -174,26 +174,7 @@ function Check(props: {
   );
 }
 
-function Files({ given }: { given: Record<string, string> }) {
-  return (
-    <div class="buttons">
-      {Object.entries(given).map(([name, text]) => (
-        <>
-          <button type="button" onClick={() => openFile(name, text)}>
-            {t(`Open ${name}`, `${name}を開く`)}
-          </button>
-          {(files.value.get(name) ?? text) !== text && (
-            <button type="button" class="link" onClick={() => openFile(name, text, { replace: true })}>
-              {t("Discard my edits", "編集前に戻す")}
-            </button>
-          )}
-        </>
-      ))}
-    </div>
-  );
-}
-
-function Help({ step, solution }: { step: LessonStep; solution: string }) {
+export function Help({ step, solution }: { step: LessonStep; solution: string }) {
   return (
     <div class="help">
       {step.hint && (

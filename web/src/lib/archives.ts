@@ -1,4 +1,4 @@
-/** Downloads and reads the site's archives. */
+/** Reads compressed data: the site's archives, shared links and exported work. */
 
 const TAR_BLOCK = 512;
 
@@ -13,6 +13,22 @@ export async function download(url: string, onBytes: (count: number) => void): P
     },
   });
   return new Response(response.body.pipeThrough(counter).pipeThrough(new DecompressionStream("gzip"))).arrayBuffer();
+}
+
+/** Null if the text has more than `bytesMax`. Throws if the data is damaged, or not UTF-8. */
+export async function inflate(packed: Blob, format: CompressionFormat, bytesMax: number): Promise<string | null> {
+  const reader = packed.stream().pipeThrough(new DecompressionStream(format)).getReader();
+  const decoder = new TextDecoder("utf-8", { fatal: true });
+  let [text, size] = ["", 0];
+  for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
+    size += piece.value.length;
+    if (size > bytesMax) {
+      await reader.cancel();
+      return null;
+    }
+    text += decoder.decode(piece.value, { stream: true });
+  }
+  return text + decoder.decode();
 }
 
 /** For the ustar archives of `export.py`, which hold only files. Python's `tarfile` would take seconds. */

@@ -16,8 +16,10 @@ function parsed(text: string | null): unknown {
   }
 }
 
+export type Stored<T> = Signal<T> & { isValid(value: unknown): boolean };
+
 /** A signal that is kept as JSON, and shared with other tabs. A stored value that fails `isValid` is ignored. */
-export function stored<T>(name: string, initial: T, isValid: (value: unknown) => boolean): Signal<T> {
+export function stored<T>(name: string, initial: T, isValid: (value: unknown) => boolean): Stored<T> {
   const key = PREFIX + name;
   let known = "";
   const read = (): T => {
@@ -40,7 +42,7 @@ export function stored<T>(name: string, initial: T, isValid: (value: unknown) =>
       isStorageFull.value = true;
     }
   });
-  return current;
+  return Object.assign(current, { isValid });
 }
 
 /** Deletes all stored values. The page must be loaded again afterwards. */

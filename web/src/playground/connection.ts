@@ -68,16 +68,24 @@ export function restart(): void {
   location.reload();
 }
 
+export const openDatabase = () => Database.open(DATABASE);
+
+/** Starts again from what the database has now. Other tabs stop. */
+export function reloadFromDatabase(): void {
+  worker?.terminate();
+  new BroadcastChannel(DATABASE).postMessage("taken");
+  history.replaceState(null, "", location.pathname + location.search);
+  location.reload();
+}
+
 /** Deletes the cluster, the files and the progress of the lessons, and loads the page again. */
 export async function reset(): Promise<void> {
   worker?.terminate();
   forgetStored();
   try {
-    await (await Database.open(DATABASE)).clear();
-    new BroadcastChannel(DATABASE).postMessage("taken");
+    await (await openDatabase()).clear();
   } finally {
-    history.replaceState(null, "", location.pathname + location.search);
-    location.reload();
+    reloadFromDatabase();
   }
 }
 

@@ -14,6 +14,11 @@ export interface Saved {
   journal?: Uint8Array;
 }
 
+/** With the values of the page, which are in localStorage. */
+export interface Snapshot extends Saved {
+  page: Record<string, unknown>;
+}
+
 export class Displaced extends Error {}
 
 const STORES = ["records", "facts"];
@@ -23,6 +28,25 @@ function result<T>(request: IDBRequest<T>): Promise<T> {
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error);
   });
+}
+
+async function read(records: IDBObjectStore, facts: IDBObjectStore): Promise<Saved> {
+  const [keys, rows, revision, journal] = await Promise.all([
+    result(records.getAllKeys()),
+    result(records.getAll()),
+    result(facts.get("revision")),
+    result(facts.get("journal")),
+  ]);
+  return { store: { revision, records: Object.fromEntries(keys.map((key, place) => [key, rows[place]])) }, journal };
+}
+
+function write(records: IDBObjectStore, facts: IDBObjectStore, { store, journal }: Saved): void {
+  for (const [key, row] of Object.entries(store.records ?? {})) {
+    if (row === null) records.delete(key);
+    else records.put(row, key);
+  }
+  if (store.revision) facts.put(store.revision, "revision");
+  if (journal) facts.put(journal, "journal");
 }
 
 export class Database {
@@ -40,32 +64,34 @@ export class Database {
 
   /** Becomes the owner, and returns the content. */
   take(): Promise<Saved> {
-    return this.transaction(async (records, facts) => {
+    return this.transaction((records, facts) => {
       facts.put(this.owner, "owner");
-      const [keys, rows, revision, journal] = await Promise.all([
-        result(records.getAllKeys()),
-        result(records.getAll()),
-        result(facts.get("revision")),
-        result(facts.get("journal")),
-      ]);
-      return {
-        store: { revision, records: Object.fromEntries(keys.map((key, place) => [key, rows[place]])) },
-        journal,
-      };
+      return read(records, facts);
     });
   }
 
   /** Writes all or nothing. Throws `Displaced`. */
-  save({ store: { revision, records: rows = {} }, journal }: Saved): Promise<void> {
+  save(changes: Saved): Promise<void> {
     return this.transaction(async (records, facts) => {
       if ((await result(facts.get("owner"))) !== this.owner) throw new Displaced();
-      for (const [key, row] of Object.entries(rows)) {
-        if (row === null) records.delete(key);
-        else records.put(row, key);
-      }
-      if (revision) facts.put(revision, "revision");
-      if (journal) facts.put(journal, "journal");
+      write(records, facts, changes);
     });
+  }
+
+  /** Replaces all or nothing, and ends the claim of the owner. Keeps the old content, with the old `page`. */
+  replace(content: Saved, page: Snapshot["page"]): Promise<void> {
+    return this.transaction(async (records, facts) => {
+      const previous: Snapshot = { ...(await read(records, facts)), page };
+      records.clear();
+      facts.clear();
+      facts.put(previous, "previous");
+      write(records, facts, content);
+    });
+  }
+
+  /** What the last `replace` has kept. */
+  readPrevious(): Promise<Snapshot | undefined> {
+    return this.transaction((_, facts) => result(facts.get("previous")));
   }
 
   /** Deletes the content, and with it the claim of the owner. */

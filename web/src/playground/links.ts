@@ -1,4 +1,5 @@
 /** A file as a link. It is in the fragment, which a browser sends to no server. */
+import { inflate } from "../lib/archives";
 import { href } from "../lib/router";
 
 export const LINK_MAX = 16_000;
@@ -15,20 +16,11 @@ export async function linkTo(name: string, text: string): Promise<string> {
   return link.length <= LINK_MAX ? link : "";
 }
 
-/** Throws if the value is damaged, too long, or not text. */
-export async function textOf(manifest: string): Promise<string> {
-  if (manifest.length > LINK_MAX) throw new RangeError("the link is too long");
+/** Null if the value is too long. Throws if it is damaged, or not text. */
+export async function textOf(manifest: string): Promise<string | null> {
+  if (manifest.length > LINK_MAX) return null;
   const packed = Uint8Array.from(atob(manifest.replaceAll("-", "+").replaceAll("_", "/")), (each) =>
     each.charCodeAt(0),
   );
-  let size = 0;
-  const bound = new TransformStream<Uint8Array, Uint8Array>({
-    transform(piece, output) {
-      size += piece.length;
-      if (size > MANIFEST_BYTES_MAX) throw new RangeError("the manifest is too long");
-      output.enqueue(piece);
-    },
-  });
-  const plain = new Blob([packed]).stream().pipeThrough(new DecompressionStream("deflate")).pipeThrough(bound);
-  return new TextDecoder("utf-8", { fatal: true }).decode(await new Response(plain).arrayBuffer());
+  return await inflate(new Blob([packed]), "deflate", MANIFEST_BYTES_MAX);
 }

@@ -17,8 +17,8 @@ export function ResetButton() {
         >
           <p>
             {t(
-              "This deletes the cluster, the editor's files and your progress in the lessons, and starts a new cluster.",
-              "クラスター、エディターのファイル、レッスンの進捗を削除して、新しいクラスターを起動します。",
+              "This deletes the cluster, the editor's files and your progress in the lessons, and starts a new cluster. To keep them, export them first with My work.",
+              "クラスター、エディターのファイル、レッスンの進捗を削除して、新しいクラスターを起動します。残したい場合は、先に「保存と提出」からエクスポートしてください。",
             )}
           </p>
           <div class="buttons">

@@ -2,15 +2,15 @@
 import { fetchFromSite, readIndex } from "../lib/site";
 import { stored } from "../lib/storage";
 import { showsEditor } from "../workbench";
-import { FILES_MAX, fileProblem, files, writeFiles } from "../workbench/files";
+import { FILES_MAX, fileProblem, files, isRelativePath, writeFiles } from "../workbench/files";
 import { readText } from "../workbench/uploads";
 
 const INDEX = "files.txt";
 /** Each is added once, so the learner's changes and deletions last. */
-const received = stored<string[]>("received", [], Array.isArray);
+export const received = stored<string[]>("received", [], Array.isArray);
 
 async function readFile(name: string): Promise<[string, string]> {
-  if (/(^|\/)\.{0,2}(\/|$)/.test(name)) throw new Error(`${INDEX}: ${name}: must be a path below files/`);
+  if (!isRelativePath(name)) throw new Error(`${INDEX}: ${name}: must be a path below files/`);
   const text = await readText(await fetchFromSite(`files/${name}`, INDEX));
   if (text === null) throw new Error(`files/${name}: is too large, or not UTF-8 text`);
   return [name, text];

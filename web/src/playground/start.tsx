@@ -1,11 +1,14 @@
 /** The playground's page: progress while the cluster starts, then the dashboard. */
-import { effect } from "@preact/signals";
+import { computed, effect } from "@preact/signals";
 import { render } from "preact";
 import { followCluster } from "../api/cluster";
 import { setTransport } from "../api/http";
 import { App } from "../app";
+import { segments } from "../lib/router";
 import { ICON } from "../lib/site";
 import { t } from "../lib/text";
+import { lazy } from "../ui/status";
+import { UndoButton, WorkButton } from "../work/dialog";
 import { isFrozen, restart, startWorker, state, transport } from "./connection";
 import { downloads } from "./engines";
 import { ResetButton } from "./reset";
@@ -15,18 +18,34 @@ import { addSiteFiles } from "./site-files";
 /** The share of the bar at which a stage begins. The download has the share before the second. */
 const BEGINS = { download: 0, python: 0.7, cluster: 0.8 };
 
+const ResultsPage = lazy(() => import("../work/results"));
+const showsResults = computed(() => segments()[0] === "results");
+
 export function start(): void {
   setTransport(transport);
-  startWorker();
-  addSiteFiles();
   document.body.replaceChildren();
-  render(<Playground />, document.body);
-  const stop = effect(() => {
-    if (!state.value.ready) return;
-    stop();
-    queueMicrotask(followCluster);
+  render(<Site />, document.body);
+  // A teacher's page of results must neither download the cluster nor take it from another tab.
+  once(
+    () => !showsResults.value,
+    () => {
+      startWorker();
+      addSiteFiles();
+    },
+  );
+  once(() => state.value.ready === true, followCluster);
+}
+
+/** Runs the action when the signals that `holds` reads first make it true. */
+function once(holds: () => boolean, action: () => void): void {
+  effect(function () {
+    if (!holds()) return;
+    this.dispose();
+    queueMicrotask(action);
   });
 }
+
+const Site = () => (showsResults.value ? <ResultsPage /> : <Playground />);
 
 function Playground() {
   const { ready, failed, displaced, unsaved } = state.value;
@@ -34,7 +53,14 @@ function Playground() {
     return (
       <>
         <Downloads />
-        <App tools={<ResetButton />}>
+        <App
+          tools={
+            <div class="buttons">
+              <WorkButton />
+              <ResetButton />
+            </div>
+          }
+        >
           {unsaved && (
             <p class="outage" role="alert">
               <strong>{t("The browser does not save the cluster.", "ブラウザーがクラスターを保存できません。")}</strong>
@@ -95,6 +121,7 @@ function Progress() {
         </p>
         <ResetButton />
       </div>
+      <UndoButton />
     </>
   );
 }
@@ -151,6 +178,7 @@ function Failed({ reason }: { reason: string }) {
         </button>
         <ResetButton />
       </div>
+      <UndoButton />
     </>
   );
 }

@@ -68,7 +68,7 @@ export default function BrowserPane() {
         <p class="consent">
           {t(
             "This page has scripts. Run them if you trust its author: in some browsers, they could signal to a host on the Internet.",
-            "このページにはスクリプトがあります。ブラウザーによっては外部のホストに信号を送られる可能性があるため、作者を信頼できる場合だけ実行してください。",
+            "このページにはスクリプトがあります。ブラウザーによっては、外部のサイトに情報が送信されるおそれがあります。作者を信頼できる場合だけ実行してください。",
           )}
           <button type="button" onClick={() => allowScripts(response)}>
             {t("Run scripts", "実行する")}

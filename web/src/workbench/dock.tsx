@@ -8,7 +8,7 @@ import { Icon, type IconName } from "../ui/icon";
 import { lazy } from "../ui/status";
 import { promptRequest, showPane, showsBrowser, showsEditor, showsTerminal } from ".";
 import { Questions } from "./questions";
-import { acceptDrops } from "./uploads";
+import { acceptDrops, upload } from "./uploads";
 
 const TerminalPane = lazy(() => import("./terminal"));
 const EditorPane = lazy(() => import("./editor"));
@@ -16,14 +16,14 @@ const BrowserPane = lazy(() => import("./browser"));
 
 /** In percent of the window's height. */
 const [HEIGHT_MIN, HEIGHT_FOR_PAGES, HEIGHT_MAX] = [15, 56, 80];
-const height = stored("height", innerHeight < 800 ? 48 : 36, (value) => typeof value === "number");
+const height = stored("height", innerHeight < 800 ? 44 : 36, (value) => typeof value === "number");
 
 function resize(percent: number): void {
   height.value = Math.round(Math.min(HEIGHT_MAX, Math.max(HEIGHT_MIN, percent)));
 }
 
 export function Dock() {
-  useEffect(acceptDrops, []);
+  useEffect(() => acceptDrops(upload), []);
   useSignalEffect(() => {
     if (showsBrowser.value) resize(Math.max(height.peek(), HEIGHT_FOR_PAGES));
   });

@@ -26,7 +26,8 @@ export default function EditorPane() {
     if (name)
       tabs.current?.querySelector("[aria-pressed=true]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
   }, [name]);
-  const apply = shellLine(["kubectl", "apply", "-f", name ?? ""]);
+  // The terminal may be in any directory.
+  const apply = `kubectl apply -f ~/${shellLine([name ?? ""])}`;
   const isManifest = /\.ya?ml$|(?<!package(-lock)?)\.json$/.test(name ?? "");
   const problem = isStorageFull.value
     ? t(

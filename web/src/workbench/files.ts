@@ -9,9 +9,13 @@ export const CHARACTERS_MAX = 1_000_000;
 
 const isEntry = (each: unknown) =>
   Array.isArray(each) && each.length === 2 && each.every((part) => typeof part === "string");
-const entries = stored<[string, string][]>("files", [], (value) => Array.isArray(value) && value.every(isEntry));
+export const fileEntries = stored<[string, string][]>(
+  "files",
+  [],
+  (value) => Array.isArray(value) && value.every(isEntry),
+);
 
-export const files = computed<ReadonlyMap<string, string>>(() => new Map(entries.value));
+export const files = computed<ReadonlyMap<string, string>>(() => new Map(fileEntries.value));
 export const currentFile = stored("file", "", (value) => typeof value === "string");
 /** Why the last write was rejected; empty if it was not. */
 export const fileProblem = signal("");
@@ -22,6 +26,13 @@ export function isFileName(name: string): boolean {
   return name.split("/").every((part) => /^\.?[\p{L}\p{N}_][\p{L}\p{N}_.-]{0,99}$/u.test(part));
 }
 
+/** Whether it stays below the home directory. A command may write names that the editor's dialog does not offer. */
+export const isRelativePath = (name: string) => !/(^|\/)\.{0,2}(\/|$)/.test(name);
+
+export function fitsInEditor(texts: [name: string, text: string][]): boolean {
+  return texts.length <= FILES_MAX && texts.reduce((sum, [, text]) => sum + text.length, 0) <= CHARACTERS_MAX;
+}
+
 /** Returns whether the text was kept. Otherwise `fileProblem` has the reason. */
 export function writeFile(name: string, text: string): boolean {
   return (files.peek().get(name) === text && !fileProblem.peek()) || writeFiles([[name, text]]);
@@ -30,11 +41,10 @@ export function writeFile(name: string, text: string): boolean {
 /** Keeps all of them, or none. */
 export function writeFiles(texts: [name: string, text: string][]): boolean {
   const name = `${texts[0]?.[0]}${texts.length > 1 ? ", …" : ""}`;
-  const changed = [...new Map([...entries.peek(), ...texts])];
+  const changed = [...new Map([...fileEntries.peek(), ...texts])];
   fileNote.value = "";
-  const characters = changed.reduce((sum, [, each]) => sum + each.length, 0);
-  const fits = changed.length <= FILES_MAX && characters <= CHARACTERS_MAX;
-  if (fits) entries.value = changed;
+  const fits = fitsInEditor(changed);
+  if (fits) fileEntries.value = changed;
   fileProblem.value = fits
     ? ""
     : t(
@@ -45,7 +55,7 @@ export function writeFiles(texts: [name: string, text: string][]): boolean {
 }
 
 export function deleteFile(name: string): void {
-  entries.value = entries.peek().filter(([each]) => each !== name);
+  fileEntries.value = fileEntries.peek().filter(([each]) => each !== name);
   fileProblem.value = "";
 }
 

@@ -48,8 +48,8 @@ export function runInTerminal(text: string): void {
 }
 
 /** Shows a file in the editor. A missing file is created with `text`; an existing one keeps the user's edits. */
-export function openFile(name: string, text = "", { replace = false } = {}): void {
-  if (replace || !files.value.has(name)) writeFile(name, text);
+export function openFile(name: string, text = ""): void {
+  if (!files.value.has(name)) writeFile(name, text);
   currentFile.value = name;
   showPane("editor");
 }

@@ -2,6 +2,7 @@
 import { signal } from "@preact/signals";
 import { oneNamespace } from "../api/cluster";
 import { openTerminal } from "../api/live";
+import { progress } from "../course/progress";
 import { language } from "../lib/preferences";
 import { setParams } from "../lib/router";
 import { stored } from "../lib/storage";
@@ -61,11 +62,16 @@ interface Completion {
 }
 
 let lastId = 0;
-const workspace = () => ({
-  files: Object.fromEntries(files.value),
-  namespace: oneNamespace(),
-  language: language.value,
-});
+
+function workspace() {
+  const { run, folder } = progress.value;
+  return {
+    files: Object.fromEntries(files.value),
+    namespace: oneNamespace(),
+    language: language.value,
+    lesson: folder ? { run, folder } : {},
+  };
+}
 
 export class Session {
   readonly id = ++lastId;

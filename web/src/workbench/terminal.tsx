@@ -1,8 +1,10 @@
 /** The terminal pane. Several terminals let one command watch while another one changes the cluster. */
 import { signal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { IS_PLAYGROUND } from "../lib/site";
 import { stored } from "../lib/storage";
 import { t } from "../lib/text";
+import { RealClusterNote, SAYS_MISSING } from "../playground/real-cluster";
 import { IconButton } from "../ui/controls";
 import { promptRequest } from ".";
 import { OutputLinks } from "./output-links";
@@ -34,6 +36,12 @@ function choose(session: Session): void {
 function idleSession(): Session {
   const idle = [current.value, ...sessions.value].find((each) => !each.running.value);
   return idle ?? (sessions.value.length < SESSIONS_MAX ? add() : current.value);
+}
+
+/** Whether an error or a note since the last command says that the playground lacks something. */
+function lacksSomething({ entries: { value: entries } }: Session): boolean {
+  const latest = entries.slice(entries.findLastIndex((each) => each.kind === "typed") + 1);
+  return latest.some((each) => each.kind === "stderr" && SAYS_MISSING.test(each.text));
 }
 
 export default function TerminalPane() {
@@ -150,6 +158,7 @@ export default function TerminalPane() {
             </pre>
           ))}
         </div>
+        {IS_PLAYGROUND && lacksSomething(session) && <RealClusterNote />}
         <Prompt session={session} input={input} />
         <p class="hint choices" aria-live="polite">
           {choices.slice(0, CHOICES_MAX).map((word) => (

@@ -4,6 +4,7 @@ import { openFile, showPane } from ".";
 import { CHARACTERS_MAX, fileNote, fileProblem, files, unusedName, writeFiles } from "./files";
 
 type Upload = [path: string, file: Blob];
+export type Uploads = AsyncIterable<Upload> | Upload[];
 /** A larger folder is rejected without reading the rest. */
 const ENTRIES_MAX = 5000;
 const NAMES_SHOWN = 3;
@@ -32,7 +33,7 @@ const listSome = (names: string[]) =>
   names.slice(0, NAMES_SHOWN).join(", ") + (names.length > NAMES_SHOWN ? ", …" : "");
 
 /** Adds all that are text, or none. A file of the learner is never replaced. */
-async function add(uploads: AsyncIterable<Upload> | Upload[]): Promise<void> {
+async function add(uploads: Uploads): Promise<void> {
   const texts: [string, string][] = [];
   const skipped: string[] = [];
   let characters = 0;
@@ -66,7 +67,7 @@ async function add(uploads: AsyncIterable<Upload> | Upload[]): Promise<void> {
   ].join(" ");
 }
 
-export function upload(uploads: AsyncIterable<Upload> | Upload[]): void {
+export function upload(uploads: Uploads): void {
   showPane("editor");
   add(uploads).catch((error: Error) => {
     fileProblem.value = error.message;
@@ -74,14 +75,14 @@ export function upload(uploads: AsyncIterable<Upload> | Upload[]): void {
 }
 
 /** Returns the function that stops it. */
-export function acceptDrops(): () => void {
+export function acceptDrops(take: (uploads: Uploads) => void): () => void {
   const listening = new AbortController();
   const handle = (event: DragEvent) => {
     if (!event.dataTransfer?.types.includes("Files") || document.querySelector("dialog[open]")) return;
     event.preventDefault();
     event.stopPropagation();
     if (event.type === "drop")
-      upload(walk([...event.dataTransfer.items].flatMap((item) => item.webkitGetAsEntry() ?? [])));
+      take(walk([...event.dataTransfer.items].flatMap((item) => item.webkitGetAsEntry() ?? [])));
   };
   for (const name of ["dragover", "drop"] as const)
     addEventListener(name, handle, { capture: true, signal: listening.signal });

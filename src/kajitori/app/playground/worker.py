@@ -161,6 +161,8 @@ class Worker:
         if name == "browse":
             texts = {name: params.text(name) for name in ("url", "method", "body", "origin", "language")}
             return await self._browser.fetch(headers=params.texts("headers"), **texts)
+        if name == "savedCluster":
+            return await self._storage.snapshot()
         if name == "siteLessons":
             contents = (each.encode("latin-1") for each in params.texts("contents"))
             return self._course.replace_own(zip(map(Path, params.texts("names")), contents, strict=True))

@@ -54,8 +54,18 @@ class SavedStorage(MemoryStorage):
             return None
         revision, keys, self._changed = self.known_revision(), self._changed, set()
         records = {key: self._version(key, revision) for key in keys}
-        rows = {key: each and [each.value.decode(_BYTES), each.created, each.modified] for key, each in records.items()}
+        rows = {key: each and _row_of(each) for key, each in records.items()}
         for name, _ in self.volumes.items() ^ self._saved_volumes.items():
             rows[_VOLUMES + name] = [self.volumes[name], FIRST, FIRST] if name in self.volumes else None
         self._saved_volumes = dict(self.volumes)
         return {"revision": revision, "records": rows}
+
+    async def snapshot(self) -> Object:
+        """Everything, in the form that the constructor takes."""
+        page = await self.scan("/")
+        volumes = {_VOLUMES + name: [content, FIRST, FIRST] for name, content in self.volumes.items()}
+        return {"revision": page.revision, "records": {each.key: _row_of(each) for each in page.records} | volumes}
+
+
+def _row_of(record: Record) -> list[str | Revision]:
+    return [record.value.decode(_BYTES), record.created, record.modified]

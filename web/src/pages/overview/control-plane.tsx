@@ -27,7 +27,11 @@ function Component(props: { name: ComponentName; title: string; healthy?: boolea
   const { name, title, healthy, fact } = props;
   const stoppable = STOPPABLE[name];
   return (
-    <div class={`component by-${name}`} style={{ gridArea: name }}>
+    <div
+      class={`component by-${name} ${healthy === false ? "stopped" : ""}`}
+      style={{ gridArea: name }}
+      title={componentText(name)}
+    >
       <div class="headline">
         <span class="tile">
           <Icon name={name} />

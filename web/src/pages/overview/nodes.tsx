@@ -18,6 +18,8 @@ const NODES_MAX = 12;
 /** Up to this many pods of a node are shown with their names, and up to PODS_MAX as symbols. */
 const NAMED_MAX = 7;
 const PODS_MAX = 40;
+/** In a low window, more names would push the nodes behind the terminal. */
+const [NAMED_IN_LOW_WINDOW_MAX, LOW_WINDOW_PX] = [3, 800];
 
 export function Nodes({ latest }: { latest: Change | undefined }) {
   const nodes = useRows({ kind: kindOf("nodes") });
@@ -78,7 +80,7 @@ export function Nodes({ latest }: { latest: Change | undefined }) {
 }
 
 function Pods({ pods, node }: { pods: Row[]; node: string }) {
-  const isNamed = pods.length <= NAMED_MAX;
+  const isNamed = pods.length <= (innerHeight < LOW_WINDOW_PX ? NAMED_IN_LOW_WINDOW_MAX : NAMED_MAX);
   const shown = sortedBy(pods, (pod) => `${pods.length > PODS_MAX && !isUnhealthy(pod.health)}${pod.name}`).slice(
     0,
     PODS_MAX,

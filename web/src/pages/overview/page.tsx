@@ -20,9 +20,9 @@ const KINDS = ["ingresses.networking.k8s.io", "services", "configmaps", "deploym
 export function OverviewPage() {
   const recent = useCall("changes", { namespace: namespace(), limit: RECENT, detail: "none" }, { everyMs: 700 });
   return (
-    <div class="page">
+    <div class="page overview">
       <PageHeader
-        title={t("Your cluster at work", "クラスターの今の動き")}
+        title={t("Your cluster at work", "クラスターの状態")}
         lead={t(
           "You declare what you want. These components make it so, one write to the API server at a time.",
           "望ましい状態を宣言すると、各コンポーネントがAPIサーバーへの書き込みを重ねて、その状態を実現します。",

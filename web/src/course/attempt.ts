@@ -1,0 +1,47 @@
+/** Ends and scores the attempt at a timed lesson. */
+import { signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import { call, type Problem, problemOf } from "../api/http";
+import { language } from "../lib/preferences";
+import { now } from "../lib/text";
+import { completed, firstSteps, progress, recordSolved } from "./progress";
+import { loadSiteLessons } from "./site-lessons";
+
+/** Why the last scoring failed. */
+export const scoringProblem = signal<Problem | null>(null);
+
+export const passedSteps = (met: boolean[][]) => firstSteps(met.length).filter((place) => met[place]?.every(Boolean));
+
+/** Checks every step against the cluster as it is now. */
+async function score(): Promise<void> {
+  const { run, attempt } = progress.value;
+  if (!attempt) return;
+  await loadSiteLessons();
+  const { lesson, steps } = attempt;
+  const check = (step: number) => call("checkStep", { lesson, step, memory: {}, inputs: [], language: language.value });
+  const results = await Promise.all(firstSteps(steps).map(check));
+  // A lesson that was deleted or started again has no score, and must not replace an earlier one.
+  if (progress.value.run !== run) return;
+  const met = results.map((each) => each.met);
+  progress.value = { ...progress.value, attempt: { ...attempt, met } };
+  if (results.some((each) => each.run !== run)) return;
+  recordSolved(lesson, passedSteps(met));
+  completed.value = [...new Set([...completed.value, lesson])];
+}
+
+export function scoreAttempt(): void {
+  scoringProblem.value = null;
+  score().catch((error) => {
+    scoringProblem.value = problemOf(error);
+  });
+}
+
+/** Scores the attempt when its time is up, also while the lesson panel is closed. */
+export function Deadline() {
+  const { attempt } = progress.value;
+  const isDue = attempt !== undefined && !attempt.met && now.value >= attempt.endsAt;
+  useEffect(() => {
+    if (isDue) scoreAttempt();
+  }, [isDue]);
+  return null;
+}

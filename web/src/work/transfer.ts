@@ -1,0 +1,118 @@
+/** Exports the state of this playground, and replaces it with that of a file. */
+import { call } from "../api/http";
+import { completed, progress, scoringDraft, shown, solved, solvedSteps } from "../course/progress";
+import { loadSiteLessons } from "../course/site-lessons";
+import { isStorageFull, type Stored, stored } from "../lib/storage";
+import { t } from "../lib/text";
+import { isRecord, isText } from "../lib/validation";
+import { openDatabase, reloadFromDatabase } from "../playground/connection";
+import type { Changes, Snapshot } from "../playground/database";
+import { received } from "../playground/site-files";
+import { currentFile, fileEntries, fitsInEditor, isRelativePath } from "../workbench/files";
+import { damaged, NAME_MAX, type Report, readWork, writeWork } from "./file";
+
+/** The same keys and bound are in `kajitori/learn/playground/store.py`. */
+const [PODS, PODS_MAX, VOLUMES] = ["/registry/core/pods/", 1000, "/playground/volumes/"];
+
+export const learner = stored("learner", "", (value) => isText(value) && value.length <= NAME_MAX);
+/** Whether the browser still has the state from before the last import. */
+export const canUndo = stored("undo", false, (value) => typeof value === "boolean");
+
+/** What a file has of the page. Preferences and the terminal's history stay with the browser. */
+const PAGE: Record<string, Stored<unknown>> = {
+  files: fileEntries,
+  file: currentFile,
+  received,
+  lesson: shown,
+  progress,
+  completed,
+  solved,
+  scoring: scoringDraft,
+  learner,
+};
+
+export interface CheckedWork extends Report {
+  snapshot: Snapshot;
+  fileCount: number;
+  podCount: number;
+}
+
+const readPage = () => Object.fromEntries(Object.entries(PAGE).map(([name, each]) => [name, each.value]));
+
+/** Returns whether the browser has stored all of it. */
+function writePage(page: Snapshot["page"]): boolean {
+  isStorageFull.value = false;
+  for (const [name, each] of Object.entries(PAGE)) each.value = page[name];
+  return !isStorageFull.value;
+}
+
+/** The cluster comes from the worker, so this also works when the browser cannot save. */
+export async function exportWork(): Promise<Blob> {
+  await loadSiteLessons();
+  const [lessons, cluster] = await Promise.all([call("lessons", {}), call("savedCluster", {})]);
+  const results = lessons.map((each) => ({
+    name: each.name,
+    title: each.title,
+    stepCount: each.stepCount,
+    solved: solvedSteps(each),
+  }));
+  return await writeWork({ learner: learner.value, exportedAt: Date.now(), results, cluster, page: readPage() });
+}
+
+function isRow(key: string, row: unknown, revision: number): boolean {
+  if (!Array.isArray(row) || row.length !== 3) return false;
+  const [value, ...revisions] = row;
+  const isBytes = isText(value) && !/[\u0100-\uffff]/.test(value);
+  if (!(isBytes && revisions.every((each) => Number.isInteger(each) && each >= 0 && each <= revision))) return false;
+  if (key.startsWith(VOLUMES)) return true;
+  try {
+    return key.startsWith("/registry/") && isText(JSON.parse(value).metadata.name);
+  } catch {
+    return false;
+  }
+}
+
+function isCluster(cluster: unknown): cluster is Changes {
+  if (!(isRecord(cluster) && isRecord(cluster.records) && Number.isSafeInteger(cluster.revision))) return false;
+  const revision = Number(cluster.revision);
+  return revision > 0 && Object.entries(cluster.records).every(([key, row]) => isRow(key, row, revision));
+}
+
+function isPage(page: unknown): page is Snapshot["page"] {
+  if (!(isRecord(page) && Object.entries(PAGE).every(([name, each]) => each.isValid(page[name])))) return false;
+  const files = page.files as typeof fileEntries.value;
+  return fitsInEditor(files) && files.every(([name]) => isRelativePath(name));
+}
+
+/** Changes nothing. Throws an error for the user. */
+export async function checkWork(file: Blob): Promise<CheckedWork> {
+  const { cluster, page, ...report } = await readWork(file);
+  if (!(isCluster(cluster) && isPage(page))) throw damaged();
+  const podCount = Object.keys(cluster.records).filter((key) => key.startsWith(PODS)).length;
+  if (podCount > PODS_MAX) throw damaged();
+  return { ...report, snapshot: { store: cluster, page }, fileCount: (page.files as unknown[]).length, podCount };
+}
+
+/** Replaces all or nothing, keeps the present state for `undoImport`, and loads the page again. */
+export async function importWork({ page, ...cluster }: Snapshot): Promise<void> {
+  const database = await openDatabase();
+  const before = readPage();
+  try {
+    if (!writePage(page)) {
+      throw new Error(t("The browser's storage is full.", "ブラウザーの保存領域がいっぱいです。"));
+    }
+    await database.replace(cluster, before);
+  } catch (error) {
+    writePage(before);
+    throw error;
+  }
+  canUndo.value = true;
+  reloadFromDatabase();
+}
+
+/** Swaps the present state with that from before the last import, so it loses nothing either. */
+export async function undoImport(): Promise<void> {
+  const previous = await (await openDatabase()).readPrevious();
+  if (!previous) throw new Error(t("The browser no longer has that work.", "以前の作業はブラウザーに残っていません。"));
+  await importWork(previous);
+}
