@@ -1,12 +1,14 @@
 """Builds the documentation site. A broken link or any other warning fails the build.
 
-    ./run docs [DIRECTORY]
+    ./run docs [--playground] [DIRECTORY]
 
 DIRECTORY is `build/site` by default. The site is static, loads nothing from other hosts, and works below any path.
+--playground adds the playground below `playground/`, with the `lessons/`, `files/` and `images.yaml` of `course/`.
 """
 
 import argparse
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -35,16 +37,30 @@ _SETTINGS = {
 }
 
 
+def _export_playground(directory: Path) -> None:
+    command = [sys.executable, "-m", "kajitori", "playground", f"--export={directory}"]
+    for option, name in {"--lessons": "lessons", "--files": "files", "--images": "images.yaml"}.items():
+        if (path := ROOT / "course" / name).exists():
+            command.append(f"{option}={path}")
+    if code := subprocess.call(command):
+        sys.exit(code)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("directory", nargs="?", type=Path, default=ROOT / "build/site")
-    site = parser.parse_args().directory
+    parser.add_argument("--playground", action="store_true", help="also export the playground, and link to it")
+    arguments = parser.parse_args()
+    site = arguments.directory
     # Without --fresh-env, Sphinx would not notice a link whose target changed while its own page did not.
     options = ("--isolated", "--quiet", "--fail-on-warning", "--fresh-env", f"--doctree-dir={ROOT / '.cache/doctrees'}")
-    settings = (f"--define={name}={value}" for name, value in _SETTINGS.items())
+    values = _SETTINGS | {"has_playground": str(int(arguments.playground))}
+    settings = (f"--define={name}={value}" for name, value in values.items())
     if code := build_main([*options, *settings, str(ROOT), str(site)]):
         sys.exit(code)
     shutil.copyfile(site / "README.html", site / "index.html")
+    if arguments.playground:
+        _export_playground(site / "playground")
     print(f"the site is in {site / 'index.html'}")
 
 

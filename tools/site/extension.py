@@ -24,6 +24,8 @@ class BilingualSearch(SearchEnglish):
 
 def _complete_page(app: Sphinx, name: str, source: list[str]) -> None:
     text = pages.without_directory_links(source[0], app.srcdir / name)
+    if app.config.has_playground:
+        text = pages.with_playground_link(text, name)
     match name:
         case "README":
             text += pages.navigation((app.srcdir / "docs/README.md").read_text("utf-8"))
@@ -38,5 +40,6 @@ def _complete_page(app: Sphinx, name: str, source: list[str]) -> None:
 
 def setup(app: Sphinx) -> None:
     app.config.redirects = find_redirects(Path(app.srcdir))
+    app.add_config_value("has_playground", False, "env")
     app.add_search_language(BilingualSearch)
     app.connect("source-read", _complete_page)

@@ -8,6 +8,19 @@ from pathlib import Path
 
 _LINK = re.compile(r"\[([^\]]+)\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)")
 _TABLE_ROW = re.compile(r"^\| (.*?) \| (.*?) \|", re.MULTILINE)
+_PLAYGROUND_LINKS = {
+    **dict.fromkeys(("README", "docs/tutorials/playground", "docs/tutorials/course"), "Open the playground"),
+    **dict.fromkeys(("README.ja", "docs/ja/playground", "docs/ja/course"), "プレイグラウンドを開く"),
+}
+
+
+def with_playground_link(text: str, name: str) -> str:
+    """Adds the link below the title of the pages that introduce it. Sphinx would reject one in Markdown as broken."""
+    if name not in _PLAYGROUND_LINKS:
+        return text
+    title, _, body = text.partition("\n")
+    url = "../" * name.count("/") + "playground/"
+    return f'{title}\n\n<p><a href="{url}"><strong>{_PLAYGROUND_LINKS[name]}</strong></a></p>\n{body}'
 
 
 def _toctree(entries: Iterable[str], caption: str = "") -> str:

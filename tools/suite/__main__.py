@@ -98,7 +98,10 @@ def run_exhaustive(report: Report) -> None:
     explorations = parallel_tests("slow", "tests/testing/explore", "tests/controllers/faults")
     report.run([Phase("fault exploration", [explorations], os.environ | {"KAJITORI_EXPLORATIONS": "20"})])
     applications = python(
-        "pytest", "tests/learn/containers/test_applications.py", "tests/dashboard/test_applications.py"
+        "pytest",
+        "tests/learn/containers/test_applications.py",
+        "tests/dashboard/test_applications.py",
+        "tests/dashboard/test_site.py",
     )
     report.run([Phase("playground applications", [applications], os.environ | {"KAJITORI_APPLICATIONS": "all"})])
     report.run(
