@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { call, type Problem, problemOf } from "../api/http";
 import { language } from "../lib/preferences";
-import { now } from "../lib/text";
+import { now, t } from "../lib/text";
 import { completed, firstSteps, progress, recordSolved } from "./progress";
 import { loadSiteLessons } from "./site-lessons";
 
@@ -20,11 +20,17 @@ async function score(): Promise<void> {
   const { lesson, steps } = attempt;
   const check = (step: number) => call("checkStep", { lesson, step, memory: {}, inputs: [], language: language.value });
   const results = await Promise.all(firstSteps(steps).map(check));
-  // A lesson that was deleted or started again has no score, and must not replace an earlier one.
   if (progress.value.run !== run) return;
+  if (results.some((each) => each.run !== run)) {
+    throw new Error(
+      t(
+        "The lesson's namespace was deleted: start again.",
+        "レッスンのNamespaceが削除されています。やり直してください。",
+      ),
+    );
+  }
   const met = results.map((each) => each.met);
   progress.value = { ...progress.value, attempt: { ...attempt, met } };
-  if (results.some((each) => each.run !== run)) return;
   recordSolved(lesson, passedSteps(met));
   completed.value = [...new Set([...completed.value, lesson])];
 }

@@ -11,6 +11,7 @@ import { t } from "../lib/text";
 import { CommandLine } from "../ui/controls";
 import { Await, ProblemNote } from "../ui/status";
 import { showPane, showsEditor, showsTerminal } from "../workbench";
+import { scoringProblem } from "./attempt";
 import { openFiles } from "./files";
 import { completed, firstSteps, leaveLesson, progress, recordSolved, shown, solvedSteps } from "./progress";
 import { Line, Pictures, Prose } from "./prose";
@@ -23,6 +24,7 @@ function begin(lesson: Lesson, run: string): void {
   const hasFiles = steps.some((step) => Object.keys(step.files).length > 0);
   const attempt = isTimed ? { lesson: name, steps: steps.length, endsAt: Date.now() + minutes * 60_000 } : undefined;
   progress.value = { run, step: 0, memory: {}, folder: hasFiles ? namespace : undefined, attempt };
+  scoringProblem.value = null;
   showsTerminal.value = true;
   showsEditor.value = false;
   for (const step of isTimed ? steps : steps.slice(0, 1)) openFiles(step);

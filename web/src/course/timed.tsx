@@ -29,7 +29,7 @@ export function TimedSteps({ lesson, attempt, onRestart }: { lesson: Lesson; att
         marks={lesson.steps.map((_, number) => markOf(number))}
         place={place}
         onChoose={go}
-        onRestart={passed && onRestart}
+        onRestart={passed || scoringProblem.value ? onRestart : undefined}
       />
       <NamespaceNote lesson={lesson} />
       <Scroller key={place} class="course-body" label={`${t("Step", "ステップ")} ${place + 1}`}>
