@@ -1,1 +1,0 @@
-import{f as t,m as i}from"./chunk-A6HIXWJB.js";import{F as r,v as e}from"./chunk-RVH4YC4L.js";var n=i(()=>import("./code-editor-PKO6CA6L.js")),s={"+":"added","-":"removed","@":"muted"};function a({lines:d}){return r(t,{class:"diff",label:e("Difference","差分"),children:d.map((o,f)=>r("div",{class:s[o.charAt(0)],children:o},f))})}export{n as a,a as b};
