@@ -38,6 +38,9 @@ class EverythingIsAllowed:
         return Verdict.ALLOW, ""
 
 
+ANY_RESOURCE = "*"
+
+
 @dataclass(frozen=True, slots=True)
 class Extension:
     """`handlers` serve a subresource, or a resource's own verbs with subresource "". `path_handlers` serve a path and
@@ -48,7 +51,8 @@ class Extension:
     admission: Sequence[AdmissionPlugin] = ()
     handlers: Mapping[HandlerKey, Handler] = field(default_factory=dict)
     unlisted: Mapping[HandlerKey, Handler] = field(default_factory=dict)
-    """Handlers of resources that are not in the registry, and therefore not in discovery."""
+    """Handlers of resources that are not in the registry, and therefore not in discovery. The one for ANY_RESOURCE
+    serves the rest of its group."""
     path_handlers: Mapping[str, Handler] = field(default_factory=dict)
     group_handlers: Mapping[tuple[str, str], Handler] = field(default_factory=dict)
     """By (group, version); they win over the registry. May be live: checked for every request, unless empty."""

@@ -24,7 +24,7 @@ from kajitori.apiserver.batches import with_batches
 from kajitori.apiserver.discovery import statusz
 from kajitori.apiserver.discovery.groups import Discovery
 from kajitori.apiserver.discovery.openapi import DOCUMENT_BYTES, OpenApi
-from kajitori.apiserver.extension import Extension
+from kajitori.apiserver.extension import ANY_RESOURCE, Extension
 from kajitori.apiserver.flag_warnings import with_notices
 from kajitori.apiserver.flow import dumps
 from kajitori.apiserver.flow.conditions import DanglingConditions
@@ -323,6 +323,8 @@ class ApiServer:
         key = (info.group, info.resource, info.subresource)
         if resource is None and (unlisted := extension.unlisted.get(key) or self._unlisted.get(key)):
             return await unlisted(context)
+        if resource is None and (of_group := extension.unlisted.get((info.group, ANY_RESOURCE, ""))):
+            return await of_group(context)
         if resource is None or not has_route(resource, info):
             return self._no_route(info.path)
         handler = extension.handlers.get(key)

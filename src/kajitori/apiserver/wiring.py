@@ -117,6 +117,9 @@ class Simulation(SimulatedStreams, Measuring, Protocol):
     def hooks(self) -> _HooksByKind:
         """Checks of the objects that configure it."""
 
+    def handlers(self) -> Mapping[HandlerKey, Handler]:
+        """The custom and external metrics APIs."""
+
 
 @dataclass(frozen=True, slots=True)
 class SecurityConfig:
@@ -172,7 +175,7 @@ class SecurityConfig:
     local_registry: str = ""
     joining: JoiningFacts | None = None
     """Facts for machines that join; None if no other machine reaches this server."""
-    simulation: Callable[[Objects], Simulation] | None = None
+    simulation: Callable[[Objects, Clock], Simulation] | None = None
     worker_group: WorkerGroup | None = None
     """The other processes of this server. Only the first writes the bootstrap objects and runs the controllers."""
 
@@ -309,7 +312,7 @@ def build(
     shown = config.front_proxy or (stem.with_suffix(".crt"), stem.with_suffix(".key"))
     aggregation = Aggregation(objects, registry, clock, endpoints, shown)
     signing = _signing(config, config.pki, keys, objects, authorizer, clock) if config.pki else _Signing()
-    simulation = config.simulation(objects) if config.simulation else None
+    simulation = config.simulation(objects, clock) if config.simulation else None
     relay = SchedulerRelay(objects, clock)
     handlers = {
         **IdentityReviews(authenticator, clock).handlers(),
@@ -339,7 +342,10 @@ def build(
         access=access,
         plugins=(plugins,),
         handlers=SpecialRequests(plugins.by_users, clock, signing.settled).before(handlers),
-        unlisted=Explanations(objects, authorizer, relay).handlers(),
+        unlisted={
+            **Explanations(objects, authorizer, relay).handlers(),
+            **(simulation.handlers() if simulation else {}),
+        },
         path_handlers=IssuerDiscovery(keys, config.issuers[0]).path_handlers(),
         aggregation=aggregation,
         hooks=_joined(

@@ -7,6 +7,7 @@ off encryption. Kinds that upstream reads leniently are read leniently here too:
 import base64
 import binascii
 import logging
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -39,6 +40,13 @@ def duration_s(text: str) -> float | None:
     except ValueError:
         return None
     return found_ns / 1e9 if found_ns >= 0 else None
+
+
+def long_duration_s(text: str) -> float | None:
+    """A Go duration, which may begin with days: `1d12h`. None for any other text."""
+    days = re.match(r"(\d+(?:\.\d+)?)d", text)
+    rest = duration_s(text[days.end() :] or "0s") if days else duration_s(text)
+    return None if rest is None else rest + (86400 * float(days[1]) if days else 0.0)
 
 
 def _further_kinds(data: bytes) -> list[str]:

@@ -12,6 +12,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting, name_of
 from kajitori.api.objects.pods import pod_requests
 from kajitori.api.values import quantity
+from kajitori.configuration.section import BadConfiguration
 from kajitori.dashboard.calls import Call
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
@@ -28,7 +29,7 @@ from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.pictures import encode_pictures
 from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.routing import destination
-from kajitori.sim.load import LOAD, load_of
+from kajitori.sim.demand.load import LOAD, load_of
 from kajitori.why.translations import translate_reason
 
 if TYPE_CHECKING:
@@ -173,7 +174,15 @@ async def _load(cluster: Cluster, params: Params) -> Object:
         for pod in pods
         if not is_deleting(pod)
     ]
-    return {"load": load_of(service) or 0, "pods": items}
+    return {"load": _first_rate(service), "pods": items}
+
+
+def _first_rate(service: Object) -> float:
+    """The requests per second with which a Service's load begins; 0 without a valid one."""
+    with suppress(BadConfiguration):
+        if (load := load_of(service)) and load.requests:
+            return load.requests.at(0)
+    return 0
 
 
 async def _set_load(cluster: Cluster, params: Params) -> None:

@@ -1,23 +1,25 @@
 """Logs, commands and resource usage of simulated pods, as their rules say: what a kubelet would return."""
 
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
-from dataclasses import replace
-from typing import Any
+from collections.abc import AsyncIterator, Mapping, Sequence
 
 from kajitori.api.errors import BadRequest, Invalid, ServiceUnavailable
 from kajitori.api.field_errors import forbidden
-from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD, SERVICE
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, SERVICE
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
-from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.pods import node_name
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Handler, HandlerKey
 from kajitori.apiserver.streams.scripted_exec import Result
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.clock import Clock
 from kajitori.sim.behaviour import KEY, NAME, NAMESPACE, Behaviour, behaviour_of, read_rules
-from kajitori.sim.load import LOAD, LOAD_MAX, cpu_under_load, load_of
+from kajitori.sim.demand.load import LOAD, REQUEST_CPU, load_of
+from kajitori.sim.demand.model import RunningPod, Usage
+from kajitori.sim.metrics_api import MetricsApi
 from kajitori.sim.node import FAILURE, FAILURES, UNREACHABLE, failure_of
+from kajitori.sim.usage import ClusterDemand
 
 _PULLS = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying and failing to pull image"}
 _STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
@@ -46,9 +48,11 @@ class _RuleCheck(RestHooks):
 
 class _LoadCheck(RestHooks):
     def prepare(self, obj: Object, old: Object | None) -> None:
-        if load_of(obj) is None and _has_changed(LOAD, obj, old):
-            why = f"must be a whole number of requests per second, from 0 to {LOAD_MAX}"
-            raise Invalid.of("", "Service", name_of(obj), [forbidden(f"metadata.annotations[{LOAD}]", why)])
+        try:
+            if _has_changed(LOAD, obj, old) or _has_changed(REQUEST_CPU, obj, old):
+                load_of(obj)
+        except BadConfiguration as error:
+            raise Invalid.of("", "Service", name_of(obj), [forbidden("metadata.annotations", str(error))]) from error
 
 
 class _FailureCheck(RestHooks):
@@ -59,16 +63,20 @@ class _FailureCheck(RestHooks):
 
 
 class SimulatedKubelets:
-    def __init__(self, objects: Objects) -> None:
+    def __init__(self, objects: Objects, clock: Clock) -> None:
         self._objects = objects
+        self.demand = ClusterDemand(objects, clock)
+        self._metrics = MetricsApi(self.demand, clock)
+
+    def handlers(self) -> Mapping[HandlerKey, Handler]:
+        return self._metrics.handlers()
 
     def hooks(self) -> Mapping[tuple[str, str], Sequence[RestHooks]]:
         checks = ((CONFIG_MAP, _RuleCheck()), (SERVICE, _LoadCheck()), (NODE, _FailureCheck()))
         return {(kind.group, kind.plural): [check] for kind, check in checks}
 
-    def _behaviours(self, pods: Iterable[Object]) -> list[Behaviour]:
-        rules = read_rules(self._objects.cached(CONFIG_MAP, NAME, NAMESPACE))
-        return [behaviour_of(pod, rules) for pod in pods]
+    def _behaviour(self, pod: Object) -> Behaviour:
+        return behaviour_of(pod, read_rules(self._objects.cached(CONFIG_MAP, NAME, NAMESPACE)))
 
     def _reach(self, name: str) -> None:
         node = self._objects.cached(NODE, name)
@@ -79,8 +87,7 @@ class SimulatedKubelets:
         """All lines of a log are as old as its container."""
         self._reach(node_name(pod))
         began = _logged_run(pod, container, previous=query.flag("previous")).get("startedAt")
-        [behaviour] = self._behaviours([pod])
-        lines = behaviour.logs.splitlines(keepends=True)
+        lines = self._behaviour(pod).logs.splitlines(keepends=True)
         if tail := query.get("tailLines"):
             lines = lines[max(0, len(lines) - int(tail)) :]
         if query.flag("timestamps"):
@@ -92,8 +99,8 @@ class SimulatedKubelets:
         self._reach(node_name(pod))
         if "running" not in (_status_of(pod, container).get("state") or ()):
             raise BadRequest(f'container not found ("{container}")')
-        [behaviour], line = self._behaviours([pod]), " ".join(command)
-        for script in behaviour.scripts:
+        line = " ".join(command)
+        for script in self._behaviour(pod).scripts:
             if script.command in line:
                 return Result(script.stdout.encode(), script.stderr.encode(), script.exit_code)
         raise BadRequest(
@@ -103,35 +110,27 @@ class SimulatedKubelets:
 
     async def summary_of(self, node: str) -> Object:
         self._reach(node)
-        pods = [
-            pod
-            for pod in self._objects.cached_list(POD)
-            if pod["spec"].get("nodeName") == node
-            and pod.get("status", {}).get("phase") == "Running"
-            and not is_component_pod(pod)
-        ]
-        loaded = cpu_under_load(self._objects.cached_list(SERVICE), list(self._objects.cached_list(POD)))
-        used = [
-            replace(each, cpu_milli=each.cpu_milli + loaded.get(uid_of(pod), 0))
-            for pod, each in zip(pods, self._behaviours(pods), strict=True)
-        ]
-        total = Behaviour(
-            cpu_milli=sum(each.cpu_milli for each in used), memory_bytes=sum(each.memory_bytes for each in used)
-        )
-        return {"node": _usage(total, 1), "pods": list(map(_measured, pods, used))}
+        model = self.demand.model
+        usage, pods = model.usage(), model.pods_on(node)
+        slots = [slot for pod in pods for slot in pod.slots]
+        return {"node": _statistics(usage, slots), "pods": [_measured(pod, usage) for pod in pods]}
 
 
-def _measured(pod: Object, behaviour: Behaviour) -> Object:
-    """A pod's usage, shared evenly by its containers."""
-    names = [container["name"] for container in pod["spec"]["containers"]]
-    about = {"name": name_of(pod), "namespace": namespace_of(pod), "uid": uid_of(pod)}
-    return {"podRef": about, "containers": [{"name": name, **_usage(behaviour, len(names))} for name in names]}
+def _measured(pod: RunningPod, usage: Usage) -> Object:
+    document = pod.document
+    containers = [
+        {"name": container["name"], **_statistics(usage, [slot])}
+        for container, slot in zip(document["spec"]["containers"], pod.slots, strict=True)
+    ]
+    about = {"name": name_of(document), "namespace": namespace_of(document), "uid": uid_of(document)}
+    return {"podRef": about, "containers": containers}
 
 
-def _usage(behaviour: Behaviour, shares: int) -> Mapping[str, Any]:
+def _statistics(usage: Usage, slots: Sequence[int]) -> Object:
+    """The usage of these containers together."""
     return {
-        "cpu": {"usageNanoCores": behaviour.cpu_milli * 1_000_000 // shares},
-        "memory": {"workingSetBytes": behaviour.memory_bytes // shares},
+        "cpu": {"usageNanoCores": round(1e9 * sum(map(usage.cpu.item, slots)))},
+        "memory": {"workingSetBytes": int(sum(map(usage.memory.item, slots)))},
     }
 
 

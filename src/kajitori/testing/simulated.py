@@ -11,12 +11,12 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.server import ApiServer
-from kajitori.app.wiring.virtual_cluster import VirtualCluster, virtual_cluster
 from kajitori.client.interface import PatchType
 from kajitori.configuration.feature_gates import read_features
 from kajitori.kit.clock import VirtualClock
 from kajitori.sim.groups import Nodes, shapes_of
 from kajitori.sim.node import UNREACHABLE, failure_patch
+from kajitori.sim.virtual_cluster import cancel_all, raise_failure, virtual_cluster
 from kajitori.upstream.features import using
 from kajitori.upstream.release import RELEASE
 
@@ -28,7 +28,7 @@ class SimulatedCluster:
         self.clock = clock
         self.client = LocalClient(server)
         self._server = server
-        self._running = VirtualCluster(server, clock, [])
+        self._tasks: list[asyncio.Task[None]] = []
 
     def client_of(self, user: str, *groups: str) -> LocalClient:
         """A client with the permissions that RBAC gives this user, such as `system:serviceaccount:default:operator`."""
@@ -47,7 +47,7 @@ class SimulatedCluster:
 
     def start(self, part: Coroutine[Any, Any, None]) -> None:
         """Run an operator, or any task that uses `clock` for waiting, until the cluster ends."""
-        self._running.components.append(asyncio.ensure_future(part))
+        self._tasks.append(asyncio.ensure_future(part))
 
     async def advance(
         self,
@@ -60,7 +60,8 @@ class SimulatedCluster:
     ) -> None:
         """Let this much time pass; `duration_s` is the earlier name of `seconds`. Raises the error of a started
         component that has failed."""
-        await self._running.advance(seconds + duration_s + 60.0 * (minutes + 60.0 * (hours + 24.0 * days)))
+        await self.clock.advance(seconds + duration_s + 60.0 * (minutes + 60.0 * (hours + 24.0 * days)))
+        raise_failure(self._tasks)
 
     async def apply(self, manifests: Manifests) -> list[Object]:
         """Server-side apply of text, files, directories or objects; the namespace defaults to `default`."""
@@ -78,7 +79,7 @@ class SimulatedCluster:
 
     async def stop(self) -> None:
         """Cancel the components and the tasks of `start`. `simulated_cluster` does this when it ends."""
-        await self._running.stop()
+        await cancel_all(self._tasks)
 
 
 @asynccontextmanager
@@ -108,5 +109,5 @@ async def simulated_cluster(
     with using(read_features(kubernetes_version, filter(None, feature_gates.split(",")))):
         async with virtual_cluster(shapes, VirtualClock(), heartbeat_s, journal=journal) as running:
             cluster = SimulatedCluster(running.server, running.clock)
-            cluster._running = running
+            cluster._tasks = running.components
             yield cluster

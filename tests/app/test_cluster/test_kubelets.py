@@ -1,10 +1,13 @@
 """The checks of the annotations that control a simulation."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from kajitori.api.errors import Invalid
+from kajitori.kit.clock import VirtualClock
+from kajitori.sim.demand.load import LOAD
 from kajitori.sim.kubelets import SimulatedKubelets
-from kajitori.sim.load import LOAD
 from kajitori.sim.node import FAILURE
 
 
@@ -13,7 +16,7 @@ def test_an_invalid_value_that_is_stored_does_not_block_other_updates(plural, an
     def annotated(value, **labels):
         return {"metadata": {"name": "a", "labels": labels, "annotations": {annotation: value}}}
 
-    [check] = SimulatedKubelets(None).hooks()["", plural]
+    [check] = SimulatedKubelets(Mock(), VirtualClock()).hooks()["", plural]
     check.prepare(annotated("bad", zone="b"), annotated("bad"))
     for old in (None, annotated("worse")):
         with pytest.raises(Invalid, match=annotation):

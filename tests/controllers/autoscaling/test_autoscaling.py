@@ -14,6 +14,7 @@ from kajitori.controllers.autoscaling.replicas import (
     NoMetrics,
     ReplicaInputs,
     Sample,
+    TargetPod,
     Tolerances,
     by_average,
     by_utilization,
@@ -34,13 +35,17 @@ from tests.support.controllers.autoscaled import (
 )
 
 
+def inputs_of(current, pods, *others):
+    return ReplicaInputs(current, [TargetPod(pod) for pod in pods], *others)
+
+
 def samples(**millicores: int) -> dict[str, Sample]:
     return {name: Sample(value, NOW_S, 15.0) for name, value in millicores.items()}
 
 
 def half(current: int, pods: list[dict[str, Any]], **millicores: int) -> int:
     """The size that an autoscaler with a target of 50 % asks for."""
-    return by_utilization(ReplicaInputs(current, pods, NOW_S), samples(**millicores), "cpu", 50).replicas
+    return by_utilization(inputs_of(current, pods, NOW_S), samples(**millicores), "cpu", 50).replicas
 
 
 @pytest.mark.parametrize(
@@ -75,7 +80,7 @@ def test_starting_pods_count_as_idle_for_scale_up() -> None:
 
 def test_requests_are_those_of_the_pod_or_of_all_its_running_containers() -> None:
     def utilization(pod: dict[str, Any], container: str = "") -> int | None:
-        return by_utilization(ReplicaInputs(1, [pod], NOW_S), samples(a=100), "cpu", 50, container).utilization
+        return by_utilization(inputs_of(1, [pod], NOW_S), samples(a=100), "cpu", 50, container).utilization
 
     pod = make_pod("a")
     pod["spec"]["initContainers"] = [
@@ -90,7 +95,7 @@ def test_requests_are_those_of_the_pod_or_of_all_its_running_containers() -> Non
 
 
 def test_an_average_value_needs_no_requests_but_utilization_does() -> None:
-    scene = ReplicaInputs(1, [make_pod("a", request=None)], NOW_S)
+    scene = inputs_of(1, [make_pod("a", request=None)], NOW_S)
     assert by_average(scene, samples(a=150), 50).replicas == 3
     with pytest.raises(NoMetrics, match="missing request for cpu in container c of Pod a"):
         by_utilization(scene, samples(a=150), "cpu", 50)
@@ -100,7 +105,7 @@ def test_an_average_value_needs_no_requests_but_utilization_does() -> None:
 
 def test_value_target_applies_to_all_replicas() -> None:
     pods = [make_pod("a"), make_pod("b"), make_pod("c", ready="False")]
-    scene = ReplicaInputs(3, pods, NOW_S)
+    scene = inputs_of(3, pods, NOW_S)
     assert by_value(scene, 30_000, 10_000).replicas == 6  # three times the number of ready pods
     assert by_value(scene, 10_500, 10_000).replicas == 3
     assert by_value_per_pod(scene, 30_000, 5_000, 3).replicas == 6
@@ -112,7 +117,7 @@ def test_tolerances_may_differ_by_direction() -> None:
     pods = [make_pod("a"), make_pod("b")]
 
     def size(millicores: int) -> int:
-        scene = ReplicaInputs(2, pods, NOW_S, Tolerances(down=0.5, up=0.0))
+        scene = inputs_of(2, pods, NOW_S, Tolerances(down=0.5, up=0.0))
         return by_utilization(scene, samples(a=millicores, b=millicores), "cpu", 50).replicas
 
     assert (size(26), size(52)) == (2, 3)

@@ -27,7 +27,7 @@ def run_experiment(options: LabOptions) -> LabOutcome:
             jobs=options.jobs,
             nodes_file=options.nodes_file,
             pods_file=options.pods_file,
-            policies=options.policies,
+            policies=options.policies or None,
             seeds=options.seeds,
             mode=options.mode,
             pdf=options.pdf,

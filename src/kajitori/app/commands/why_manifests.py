@@ -13,15 +13,17 @@ from kajitori.api.yaml_documents import YamlError
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.app.commands.options import WhyOptions
 from kajitori.app.commands.why import query_cluster, reporting_failed_reads
-from kajitori.app.wiring.virtual_cluster import virtual_cluster
 from kajitori.client.interface import Client
 from kajitori.clone.build import build_copy
 from kajitori.clone.files import read_dump
 from kajitori.clone.live import read_cluster
+from kajitori.clone.settings import CONTROLLERS
 from kajitori.clone.source import CloneError, Source
+from kajitori.controllers.names import Choice
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
 from kajitori.sim.groups import shapes_of
+from kajitori.sim.virtual_cluster import virtual_cluster
 from kajitori.storage.memory import MemoryStorage
 from kajitori.why.explanation import Explanation, WhyError
 from kajitori.why.manifests import explain_manifests
@@ -85,7 +87,8 @@ async def _simulate(manifests: Sequence[Manifest], namespace: str, source: Sourc
         await build_copy(source, clock.now()).write(storage := MemoryStorage())
     logging.disable(logging.WARNING)  # controllers log the rejections that become findings
     try:
-        async with virtual_cluster([] if source else shapes_of(_NODES), clock, _HEARTBEAT_S, copy=storage) as cluster:
+        nodes, controllers = [] if source else shapes_of(_NODES), None if storage is None else Choice(CONTROLLERS)
+        async with virtual_cluster(nodes, clock, _HEARTBEAT_S, copy=storage, controllers=controllers) as cluster:
             stage = Stage(LocalClient(cluster.server), clock, cluster.advance, source.has_all if source else None)
             scan = await rehearse(manifests, namespace, stage, question.select, question.ignore)
     finally:

@@ -6,7 +6,9 @@ from dataclasses import dataclass, field, replace
 
 from kajitori.api.meta import Object
 from kajitori.api.values import quantity
+from kajitori.controllers.autoscaling.replicas import Tolerances
 from kajitori.controllers.settings import STABILIZATION_S
+from kajitori.upstream.features import enabled
 
 _UP: Object = {
     "stabilizationWindowSeconds": 0,
@@ -147,6 +149,20 @@ def _floor(rules: Object, current: int, changes: Sequence[tuple[float, int]], no
         by_percent = int(start * (1 - policy["value"] / 100))
         sizes.append(start - policy["value"] if policy["type"] == "Pods" else by_percent)
     return min(current, max(sizes) if rules["selectPolicy"] == "Min" else min(sizes))
+
+
+def into_bounds(autoscaler: Object, current: int) -> tuple[int, str] | None:
+    """The size and the reason if the target is outside the autoscaler's range: then no metric is read."""
+    if current > (most := autoscaler["spec"]["maxReplicas"]):
+        return most, "Current number of replicas above Spec.MaxReplicas"
+    if current < (least := autoscaler["spec"].get("minReplicas", 1)):
+        return least, "Current number of replicas below Spec.MinReplicas"
+    return None
+
+
+def tolerances_of(autoscaler: Object, usual: float) -> Tolerances:
+    behavior = (autoscaler["spec"].get("behavior") or {}) if enabled("HPAConfigurableTolerance") else {}
+    return Tolerances(*(tolerance_of(behavior.get(way) or {}, usual) for way in ("scaleDown", "scaleUp")))
 
 
 def tolerance_of(rules: Object, usual: float) -> float:

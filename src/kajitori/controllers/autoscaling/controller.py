@@ -11,11 +11,11 @@ from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.interface import Disconnected
-from kajitori.controllers.autoscaling.behavior import ScalingHistory, limit, tolerance_of
-from kajitori.controllers.autoscaling.evaluation import Measured, MetricEvaluator, MetricQuery, MetricUnavailable
+from kajitori.controllers.autoscaling.behavior import ScalingHistory, into_bounds, limit, tolerances_of
+from kajitori.controllers.autoscaling.evaluation import Measured, MetricEvaluator, MetricQuery
 from kajitori.controllers.autoscaling.metrics import AutoscalerMetrics
 from kajitori.controllers.autoscaling.overlap import Overlap
-from kajitori.controllers.autoscaling.replicas import ReplicaInputs, Tolerances
+from kajitori.controllers.autoscaling.replicas import ReplicaInputs, TargetPod
 from kajitori.controllers.autoscaling.sources import MetricSources
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
@@ -106,16 +106,13 @@ class HorizontalPodAutoscalerController(Controller):
 
     async def _decide(self, key: ObjectKey, round_: "_Round", scale: Object, memory: ScalingHistory) -> tuple[int, str]:
         """The wanted size, and the reason for the change."""
-        spec, current = round_.autoscaler["spec"], round_.status["currentReplicas"]
-        least, most = spec.get("minReplicas", 1), spec["maxReplicas"]
+        current = round_.status["currentReplicas"]
         if current == 0 and not (enabled("HPAScaleToZero") and condition_is(round_.autoscaler, SCALED_TO_ZERO)):
             message = "scaling is disabled since the replica count of the target is zero"
             round_.condition("ScalingActive", False, "ScalingDisabled", message)
             return 0, ""
-        if current > most:
-            return most, "Current number of replicas above Spec.MaxReplicas"
-        if current < least:
-            return least, "Current number of replicas below Spec.MinReplicas"
+        if bounded := into_bounds(round_.autoscaler, current):
+            return bounded
         best = await self._measure(key, round_, scale)
         proposed = best.proposal.replicas
         decision = limit(round_.autoscaler, current, proposed, memory, round_.now_s, self.settings.stabilization_s)
@@ -127,24 +124,14 @@ class HorizontalPodAutoscalerController(Controller):
         """The largest proposal of all metrics. If one fails, only scaling up is allowed. Raises _SyncAborted."""
         asked = self._asked(key, round_, scale)
         metrics = round_.autoscaler["spec"].get("metrics") or ()
-        best: Measured | None = None
-        failures: list[MetricUnavailable] = []
-        shown: list[Object] = []
-        round_.status["currentMetrics"] = shown
-        for metric in metrics:
-            try:
-                measured = await self._measuring.measure(asked, metric)
-            except MetricUnavailable as error:
-                self.events.event(round_.autoscaler, "Warning", error.reason, error.why)
-                failures.append(error)
-                shown.append({"type": ""})
-                continue
-            shown.append(measured.status)
-            if best is None or measured.proposal.replicas > best.proposal.replicas:
-                best = measured
+        evaluation = await self._measuring.measure_all(asked, metrics)
+        best, failures = evaluation.best, evaluation.failures
+        round_.status["currentMetrics"] = evaluation.statuses
+        for error in failures:
+            self.events.event(round_.autoscaler, "Warning", error.reason, error.why)
         if not metrics:
             raise _SyncAborted("FailedComputeMetricsReplicas", "the autoscaler specifies no metric")
-        if best is None or (failures and best.proposal.replicas < asked.inputs.current):
+        if best is None:
             first = failures[0]
             message = f"the HPA was unable to compute the replica count: {first.why}"
             round_.condition("ScalingActive", False, first.reason, message)
@@ -178,17 +165,12 @@ class HorizontalPodAutoscalerController(Controller):
             )
         inputs = ReplicaInputs(
             round_.status["currentReplicas"],
-            pods,
+            [TargetPod(pod) for pod in pods],
             round_.now_s,
-            self._tolerances(round_.autoscaler),
+            tolerances_of(round_.autoscaler, self.settings.tolerance),
             self.settings.starting,
         )
         return MetricQuery(key.namespace, text, int((scale.get("status") or {}).get("replicas") or 0), inputs)
-
-    def _tolerances(self, autoscaler: Object) -> Tolerances:
-        usual = self.settings.tolerance
-        behavior = (autoscaler["spec"].get("behavior") or {}) if enabled("HPAConfigurableTolerance") else {}
-        return Tolerances(*(tolerance_of(behavior.get(way) or {}, usual) for way in ("scaleDown", "scaleUp")))
 
     async def _resize(self, round_: "_Round", resource: Resource, scale: Object, wanted: int, why: str) -> None:
         """Raises _SyncAborted."""

@@ -1,6 +1,6 @@
 """Reads one metric of an autoscaler, computes a replica proposal, and describes it for the status as upstream does."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 
 from kajitori.api.errors import BadRequest
@@ -17,7 +17,7 @@ from kajitori.controllers.autoscaling.replicas import (
     by_value,
     by_value_per_pod,
 )
-from kajitori.controllers.autoscaling.sources import MetricSources
+from kajitori.controllers.autoscaling.sources import Sources
 
 FindKind = Callable[[str, str], Resource | None]
 """Finds a kind by its group and name."""
@@ -52,8 +52,18 @@ class MetricUnavailable(Exception):
 
 
 @dataclass(frozen=True, slots=True)
+class Evaluation:
+    """The result of all metrics. `best` has the largest proposal; it is None if the size must stay because of the
+    `failures`. `statuses` has one MetricStatus for each metric."""
+
+    best: Measured | None
+    failures: list[MetricUnavailable]
+    statuses: list[Object]
+
+
+@dataclass(frozen=True, slots=True)
 class MetricEvaluator:
-    sources: MetricSources
+    sources: Sources
     find_kind: FindKind
     _kinds: dict[str, tuple[str, Callable[[MetricQuery, Object], Awaitable[Measured]]]] = field(init=False)
 
@@ -66,6 +76,24 @@ class MetricEvaluator:
             "External": ("FailedGetExternalMetric", self._external),
         }
         object.__setattr__(self, "_kinds", kinds)
+
+    async def measure_all(self, asked: MetricQuery, metrics: Iterable[Object]) -> Evaluation:
+        """If a metric fails, only scaling up is allowed."""
+        best: Measured | None = None
+        failures, statuses = [], []
+        for metric in metrics:
+            try:
+                measured = await self.measure(asked, metric)
+            except MetricUnavailable as error:
+                failures.append(error)
+                statuses.append({"type": ""})
+                continue
+            statuses.append(measured.status)
+            if best is None or measured.proposal.replicas > best.proposal.replicas:
+                best = measured
+        if best and failures and best.proposal.replicas < asked.inputs.current:
+            best = None
+        return Evaluation(best, failures, statuses)
 
     async def measure(self, asked: MetricQuery, metric: Object) -> Measured:
         """`metric` is a MetricSpec. Raises MetricUnavailable."""

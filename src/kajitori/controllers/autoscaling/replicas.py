@@ -7,6 +7,7 @@ such a way that they never reinforce the change of size that the others ask for.
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from kajitori.api.meta import Object, condition_of, is_deleting, name_of
 from kajitori.api.objects.pods import is_ready, is_sidecar, phase
@@ -21,8 +22,7 @@ class NoMetrics(Exception):
     """No number can be computed; the message is for the condition."""
 
 
-@dataclass(frozen=True, slots=True)
-class Sample:
+class Sample(NamedTuple):
     """A pod's usage, averaged over the `window_s` before `at_s` (epoch seconds)."""
 
     value: int
@@ -45,12 +45,48 @@ class Tolerances:
         return 1 - self.down <= ratio <= 1 + self.up
 
 
+class TargetPod:
+    """What the calculator reads of a pod. It stays valid as long as that version of the pod."""
+
+    __slots__ = (
+        "_pod",
+        "_requests",
+        "is_down",
+        "is_ignored",
+        "is_pending",
+        "is_ready",
+        "name",
+        "started_s",
+        "turned_s",
+    )
+
+    def __init__(self, pod: Object) -> None:
+        self._pod, self.name = pod, name_of(pod)
+        self._requests: dict[tuple[str, str], int] = {}
+        self.is_ignored = is_deleting(pod) or phase(pod) == "Failed"
+        self.is_pending = phase(pod) == "Pending"
+        self.is_ready = phase(pod) == "Running" and is_ready(pod)
+        ready, start = condition_of(pod, "Ready"), (pod.get("status") or {}).get("startTime")
+        self.is_down = ready is None or not start or ready["status"] == "False"
+        self.started_s = self.turned_s = math.inf
+        """When it started, and when its readiness last changed; infinity for a pod that has not reported both."""
+        if ready is not None and start:
+            self.started_s = parse_timestamp(start)
+            self.turned_s = parse_timestamp(ready.get("lastTransitionTime") or start)
+
+    def requested(self, resource: str, container: str) -> int:
+        """Raises NoMetrics."""
+        if (found := self._requests.get((resource, container))) is None:
+            found = self._requests[resource, container] = _requested(self._pod, resource, container)
+        return found
+
+
 @dataclass(frozen=True, slots=True)
 class ReplicaInputs:
     """The input of a proposal, apart from the metric. `pods` are those that the target's selector finds."""
 
     current: int
-    pods: Sequence[Object]
+    pods: Sequence[TargetPod]
     now_s: float
     tolerances: Tolerances = Tolerances()
     starting: Starting = field(default_factory=Starting)
@@ -70,10 +106,10 @@ def by_utilization(
 ) -> Proposal:
     """Keep usage at `percent` of the requests. Raises NoMetrics."""
     used, unready, missing = _grouped(inputs, samples, is_cpu=resource == "cpu")
-    requests = {name_of(pod): _requested(pod, resource, container) for pod in inputs.pods}
+    requests = {pod.name: pod.requested(resource, container) for pod in inputs.pods}
 
     def utilization(values: Mapping[str, int]) -> int:
-        total = sum(requests[name] for name in values)
+        total = sum(map(requests.__getitem__, values))
         if not total:
             raise NoMetrics("no metrics returned matched known pods")
         return sum(values.values()) * 100 // total
@@ -102,7 +138,7 @@ def by_value(inputs: ReplicaInputs, value: int, target: int) -> Proposal:
         return Proposal(inputs.current, value)
     if inputs.current and not inputs.pods:
         raise NoMetrics("unable to calculate ready pods: no pods returned by selector while calculating replica count")
-    ready = sum(phase(pod) == "Running" and is_ready(pod) for pod in inputs.pods) if inputs.current else 1
+    ready = sum(pod.is_ready for pod in inputs.pods) if inputs.current else 1
     return Proposal(_ceil(ratio * ready), value)
 
 
@@ -145,31 +181,25 @@ def _grouped(inputs: ReplicaInputs, samples: Samples, *, is_cpu: bool) -> tuple[
     unready: list[str] = []
     missing: list[str] = []
     for pod in inputs.pods:
-        name = name_of(pod)
-        if is_deleting(pod) or phase(pod) == "Failed":
+        if pod.is_ignored:
             continue
-        if phase(pod) == "Pending":
-            unready.append(name)
-        elif name not in samples:
-            missing.append(name)
-        elif is_cpu and _is_starting(pod, samples[name], inputs):
-            unready.append(name)
+        if pod.is_pending:
+            unready.append(pod.name)
+        elif (sample := samples.get(pod.name)) is None:
+            missing.append(pod.name)
+        elif is_cpu and _is_starting(pod, sample, inputs):
+            unready.append(pod.name)
         else:
-            used[name] = samples[name].value
+            used[pod.name] = sample.value
     if not used:
         raise NoMetrics("did not receive metrics for targeted pods (pods might be unready)")
     return used, unready, missing
 
 
-def _is_starting(pod: Object, sample: Sample, inputs: ReplicaInputs) -> bool:
-    ready, start = condition_of(pod, "Ready"), (pod.get("status") or {}).get("startTime")
-    if ready is None or not start:
-        return True
-    started_s, turned_s = parse_timestamp(start), parse_timestamp(ready.get("lastTransitionTime") or start)
-    is_down = ready["status"] == "False"
-    if inputs.now_s < started_s + inputs.starting.cpu_s:
-        return is_down or sample.at_s < turned_s + sample.window_s
-    return is_down and turned_s < started_s + inputs.starting.first_ready_s
+def _is_starting(pod: TargetPod, sample: Sample, inputs: ReplicaInputs) -> bool:
+    if inputs.now_s < pod.started_s + inputs.starting.cpu_s:
+        return pod.is_down or sample.at_s < pod.turned_s + sample.window_s
+    return pod.is_down and pod.turned_s < pod.started_s + inputs.starting.first_ready_s
 
 
 def _requested(pod: Object, resource: str, container: str) -> int:

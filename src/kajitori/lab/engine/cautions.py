@@ -3,6 +3,10 @@
 import math
 from collections.abc import Iterator, Sequence
 
+from kajitori.api.kinds.apps import REPLICA_SET
+from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
+from kajitori.api.meta import condition_of, name_of, namespace_of
+from kajitori.client.interface import Client
 from kajitori.lab.engine.backend import START_S, node_objects
 from kajitori.lab.engine.ledger import JobRecord, Ledger
 from kajitori.lab.engine.owner import RESTARTS_MAX, Owner
@@ -17,6 +21,11 @@ from kajitori.scheduler.model.node_table import NodeTable
 from kajitori.scheduler.model.pod_view import PodView
 
 REASONS_MAX = 5
+_FAILURES = (
+    (HORIZONTAL_POD_AUTOSCALER, "AbleToScale", "False"),
+    (HORIZONTAL_POD_AUTOSCALER, "ScalingActive", "False"),
+    (REPLICA_SET, "ReplicaFailure", "True"),
+)
 
 
 def never_fitting(ledger: Ledger, filters: Sequence[Filter], policy: Policy) -> Iterator[str]:
@@ -51,6 +60,16 @@ def never_reached(
             yield f"{end}, before events[{number}]: raise `duration`, or lower `at`"
     if policy.step and policy.step_every_s > experiment.duration_s:
         yield f"{end}, before the first step: raise `duration`, or lower `every`"
+
+
+async def lasting_failures(client: Client) -> list[str]:
+    """What the controllers still cannot do at the end of a run."""
+    found = []
+    for resource, kind, status in _FAILURES:
+        for obj in (await client.list(resource)).items:
+            if (condition := condition_of(obj, kind)) and condition["status"] == status:
+                found.append(f"{resource.kind} {namespace_of(obj)}/{name_of(obj)}: {condition.get('message')}")
+    return found[:REASONS_MAX]
 
 
 def about_restarts(ledger: Ledger, owner: Owner) -> Iterator[str]:

@@ -4,13 +4,10 @@ Nodes count as alive without heartbeats until an event makes them fail, and the 
 Objects have no managedFields.
 """
 
-import asyncio
 import math
 import random
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 from kajitori.api.errors import AlreadyExists, NotFound
@@ -18,16 +15,10 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, condition_of, controller_of, is_deleting, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import is_terminal, node_name, phase
 from kajitori.api.registry import Registry
-from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
-from kajitori.apiserver.server import ApiServer, ApiServerConfig
+from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
-from kajitori.client.informer import without_managers
-from kajitori.client.interface import WatchEventType
-from kajitori.controllers.catalogue import chosen
-from kajitori.controllers.names import Choice
-from kajitori.controllers.run import ControllerManager
-from kajitori.controllers.settings import Settings
+from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import VirtualClock
 from kajitori.lab.engine.backend import START_S, devices_of, node_objects
@@ -39,11 +30,10 @@ from kajitori.scheduler.feasibility.preemption import BY_SCHEDULER
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import NodeShape
 from kajitori.sim.node import UNREACHABLE, failure_patch
-from kajitori.sim.nodes import SimConfig, SimulatedNodes
+from kajitori.sim.virtual_cluster import Study, VirtualCluster, raise_failure, virtual_cluster
 
 STARTUP_S = 60.0
 """The cluster starts this long before the run."""
-_NEVER_S = 1e12
 _PREINSTALLED = ("Namespace", "StorageClass", "Service")
 
 
@@ -64,79 +54,37 @@ class _NoEvents(EventRecorder):
 
 
 class FullBackend:
-    def __init__(
-        self,
-        server: ApiServer,
-        shapes: Sequence[NodeShape],
-        profile: Profile,
-        clock: VirtualClock,
-        ledger: Ledger,
-        backoff: Backoff,
-    ) -> None:
-        self._clock, self._ledger = clock, ledger
-        self._client = client = LocalClient(server)
-        settings = Settings(node_grace_s=_NEVER_S)
-        self._controllers = ControllerManager(
-            client,
-            clock,
-            chosen(Choice(), pod_groups=True),
-            rng=random.Random(0),
-            settings=settings,
-            trim=without_managers,
-        )
-        cache, recorder = self._controllers.cache, _NoEvents(client, clock, NAME)
-        nodes = node_objects(shapes, clock.now())
-        self._scheduler = Scheduler(
-            client, cache, clock, recorder, profile=profile, backoff=backoff, records=False, nodes=nodes
-        )
-        Retries(self._scheduler.core, profile, ledger)
-        config = SimConfig(nodes=shapes, workers=1, heartbeat_s=math.inf, in_test_cluster=True, fewest_writes=True)
-        self._nodes = SimulatedNodes(config, client, cache, clock)
-        cache.informer(POD).subscribe(self._on_pod)
+    def __init__(self, cluster: VirtualCluster, ledger: Ledger) -> None:
+        self._cluster, self._clock, self._scheduler, self._ledger = cluster, cluster.clock, cluster.scheduler, ledger
+        self.client = LocalClient(cluster.server)
+        self.core, self.demand = cluster.scheduler.core, cluster.demand
         self._finished: list[Object] = []
         """Pods without a controller, to be deleted."""
-        self._tasks: list[asyncio.Task[None]] = []
+        cluster.cache.informer(POD).subscribe(self._on_pod)
 
-    async def start(self) -> None:
-        self._scheduler.pause()
-        self._tasks = [asyncio.ensure_future(part.run()) for part in (self._controllers, self._scheduler, self._nodes)]
-        await self._settle()
-        while self._clock.next_due_s() < START_S:
-            await self.jump_to(self._clock.next_due_s())
-        await self.jump_to(START_S)
-        if not self._nodes.ready.is_set():
-            raise RuntimeError("the simulated nodes did not register")
-
-    async def stop(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
-        self._scheduler.close()
-
-    async def _settle(self) -> None:
+    async def settle(self) -> None:
+        """Let the controllers finish their work."""
         await self._clock.settle()
-        for task in self._tasks:
-            if task.done():
-                task.result()
+        raise_failure(self._cluster.components)
 
     async def jump_to(self, time_s: float) -> None:
         has_timers = self._clock.next_due_s() <= time_s
         self._clock.jump_to(time_s)
         if has_timers:
-            await self._settle()
+            await self.settle()
 
     async def create(self, obj: Object) -> str:
         resource = resource_of(obj)
         assert resource is not None
         try:
-            created = await self._client.create(resource, obj)
+            created = await self.client.create(resource, obj)
         except AlreadyExists:
             if obj["kind"] not in _PREINSTALLED:
                 raise
             labels = {"metadata": {"labels": obj["metadata"].get("labels") or {}}}
-            created = await self._client.patch(resource, name_of(obj), labels, namespace_of(obj) or None)
+            created = await self.client.patch(resource, name_of(obj), labels, namespace_of(obj) or None)
         if obj["kind"] != "Pod":
-            await self._settle()  # admission reads caches, and a new namespace needs its service account
+            await self.settle()  # admission reads caches, and a new namespace needs its service account
         return uid_of(created)
 
     async def drop(self, uid: str) -> None:
@@ -146,19 +94,19 @@ class FullBackend:
         if (record := self._ledger.open.get(uid)) is None:
             return
         self._ledger.ended(uid, outcome)
-        await self._client.delete(POD, record.name, record.namespace)
+        await self.client.delete(POD, record.name, record.namespace)
 
     async def set_failed(self, node: str, failed: bool) -> None:
-        await self._client.patch(NODE, node, failure_patch(UNREACHABLE if failed else None))
+        await self.client.patch(NODE, node, failure_patch(UNREACHABLE if failed else None))
 
     async def schedule(self) -> None:
         while self._finished:
             pod = self._finished.pop()
             with suppress(NotFound):
-                await self._client.delete(POD, name_of(pod), namespace_of(pod))
-        await self._settle()
+                await self.client.delete(POD, name_of(pod), namespace_of(pod))
+        await self.settle()
         while self._scheduler.schedule_ready():
-            await self._settle()
+            await self.settle()
 
     def _on_pod(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
         uid, ledger = uid_of(pod), self._ledger
@@ -187,15 +135,20 @@ async def full_backend(
     shapes: Sequence[NodeShape], profile: Profile, clock: VirtualClock, ledger: Ledger, backoff: Backoff, seed: int
 ) -> AsyncIterator[FullBackend]:
     """The clock must show START_S - STARTUP_S."""
-    config = ApiServerConfig(bookmark_s=3600.0)
-    with TemporaryDirectory() as keys:
-        async with secured_server(
-            Path(keys), clock, rng=_SeparateNames(seed), config=config, registry=Registry(KINDS)
-        ) as secured:
-            secured.server.backend.tracks_fields = False
-            backend = FullBackend(secured.server, shapes, profile, clock, ledger, backoff)
-            try:
-                await backend.start()
-                yield backend
-            finally:
-                await backend.stop()
+
+    def make_scheduler(client: Client, cache: Cache) -> Scheduler:
+        recorder, nodes = _NoEvents(client, clock, NAME), node_objects(shapes, clock.now())
+        scheduler = Scheduler(
+            client, cache, clock, recorder, profile=profile, backoff=backoff, records=False, nodes=nodes
+        )
+        Retries(scheduler.core, profile, ledger)
+        scheduler.pause()
+        return scheduler
+
+    study = Study(rng=_SeparateNames(seed), registry=Registry(KINDS), make_scheduler=make_scheduler)
+    async with virtual_cluster(shapes, clock, math.inf, study=study) as cluster:
+        backend = FullBackend(cluster, ledger)
+        while clock.next_due_s() < START_S:
+            await backend.jump_to(clock.next_due_s())
+        await backend.jump_to(START_S)
+        yield backend

@@ -6,12 +6,13 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
+from typing import TYPE_CHECKING
 
 from kajitori.api.errors import StatusError
 from kajitori.api.objects.gpus import WHOLE
 from kajitori.kit.clock import VirtualClock
 from kajitori.lab.engine.backend import NO_BACKOFF, START_S, Backend
-from kajitori.lab.engine.cautions import about_restarts, never_fitting, never_reached, uncounted_loss
+from kajitori.lab.engine.cautions import about_restarts, lasting_failures, never_fitting, never_reached, uncounted_loss
 from kajitori.lab.engine.driver import Driver, NodeEvent
 from kajitori.lab.engine.fast import FastBackend
 from kajitori.lab.engine.ledger import Ledger
@@ -34,6 +35,9 @@ from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import PluginError
 from kajitori.scheduler.model.tie_break import TieBreak
 from kajitori.scheduler.queueing.queue import BACKOFF
+
+if TYPE_CHECKING:
+    from kajitori.lab.engine.full import FullBackend
 
 
 class _SchedulerErrors(logging.Handler):
@@ -79,7 +83,7 @@ async def _simulate(
         clock = VirtualClock(START_S - STARTUP_S)
     ledger = Ledger(clock, START_S, nodes, _model(study.model, policy))
     owner = Owner(ledger)
-    cluster: AbstractAsyncContextManager[Backend]
+    cluster: AbstractAsyncContextManager[FastBackend | FullBackend]
     if policy.queue:
         cluster = nullcontext(QueueBackend(nodes, profile, clock, ledger, owner, policy.queue))
     elif experiment.mode == FAST:
@@ -102,12 +106,13 @@ async def _simulate(
             control = ClusterControl(backend, clock, ledger, study.groups)
             driver.repeat(partial(_step, policy.step.name, policy.step.make(), control), policy.step_every_s)
         end_s = await driver.run(workload, _node_events(experiment, seed), experiment.duration_s)
+        failures = [] if isinstance(backend, FastBackend) else await lasting_failures(backend.client)
     if isinstance(backend, QueueBackend):
         backend.close()
     window_s = study.window.from_s, driver.last_arrival_s if study.window.ends_at_last_arrival else study.window.until_s
     run = measure(policy.name, seed, ledger, workload.mix, driver.last_arrival_s, end_s, window_s)
     run.warnings += [*policy.warnings, *never_fitting(ledger, profile.filters, policy), *about_restarts(ledger, owner)]
-    run.warnings += uncounted_loss(run)
+    run.warnings += [*failures, *uncounted_loss(run)]
     run.warnings += never_reached(experiment, policy, len(workload.arrivals) - driver.arrived, ledger, end_s)
     run.warnings += _warnings(experiment, policy, backend, ledger, run)
     add_own_metrics(run, study.metrics)

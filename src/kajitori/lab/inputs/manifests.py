@@ -9,7 +9,7 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, owner_reference
 from kajitori.api.objects.pods import pod_requests
 from kajitori.api.schema.gated_fields import drop_gated_fields
-from kajitori.configuration.section import Section
+from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.lab.demand import request_of
 from kajitori.lab.inputs import values
 from kajitori.lab.inputs.arrivals import (
@@ -26,6 +26,7 @@ from kajitori.lab.inputs.pods import handling_of
 from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
 from kajitori.sim import behaviour
 from kajitori.sim.behaviour import RUNS_FOR
+from kajitori.sim.demand.load import load_of
 
 _EXPANDED = ("Deployment", "ReplicaSet", "StatefulSet", "Job")
 _EARLY = ("Namespace", "PriorityClass")
@@ -83,6 +84,7 @@ class ManifestSource:
             raise error("kind", f"this {kind} {_FULL}")
         if not has_end and (kind == "CronJob" or has_rules):
             raise error("kind", f"with this {kind} the end of a run is not known: set the experiment's `duration`")
+        _check_simulated(obj, error, has_rules=has_rules)
         if found := template_of(obj):
             self._prepare_template(obj, *found, error)
         return checked(resource, obj, error)
@@ -127,6 +129,17 @@ class ManifestSource:
             for first, *others in lanes:
                 handling = self._handling if obj["kind"] == "Pod" else Handling(successors=others)
                 workload.arrivals.append(Arrival(self._start_s, partial(list, [first]), handling))
+
+
+def _check_simulated(obj: Object, error: Complain, *, has_rules: bool) -> None:
+    """Rejects invalid rules for simulated pods, and an invalid load on a Service."""
+    try:
+        if has_rules:
+            behaviour.read_rules(obj)
+        elif obj["kind"] == "Service":
+            load_of(obj)
+    except BadConfiguration as why:
+        raise error("data" if has_rules else "metadata.annotations", str(why)) from None
 
 
 def check_together(sources: Sequence[ManifestSource]) -> None:

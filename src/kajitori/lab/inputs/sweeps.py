@@ -8,8 +8,7 @@ from itertools import product
 from typing import Any
 
 from kajitori.api.values.quantity import milli
-from kajitori.configuration.section import Section
-from kajitori.lab.inputs.values import parse_duration_s
+from kajitori.configuration.section import Section, long_duration_s
 
 POINTS_MAX = 200
 Parameters = Mapping[str, Any]
@@ -81,7 +80,7 @@ def described(parameters: Parameters) -> str:
 
 def magnitude(value: Any) -> float | None:
     """The size of a number, duration, percentage or quantity, which places it on an axis; None for other values."""
-    if isinstance(value, str) and (seconds := parse_duration_s(value)) is not None:
+    if isinstance(value, str) and (seconds := long_duration_s(value)) is not None:
         return seconds
     if isinstance(value, int | float) and not isinstance(value, bool):
         return float(value) if math.isfinite(value) else None

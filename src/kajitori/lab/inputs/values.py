@@ -1,7 +1,6 @@
 """The values of an experiment file: durations, quantities, and the distributions that they are drawn from."""
 
 import math
-import re
 from collections.abc import Callable
 from typing import Any
 
@@ -10,7 +9,9 @@ from numpy.typing import NDArray
 
 from kajitori.api.objects.gpus import GPUS_MAX, WHOLE
 from kajitori.api.values.quantity import milli, value
-from kajitori.configuration.section import Section, duration_s
+from kajitori.configuration.section import Section
+from kajitori.sim.demand.series import TIME_MAX_S as TIME_MAX_S
+from kajitori.sim.demand.series import seconds as seconds
 from kajitori.sim.groups import memory_quantity, quantity
 
 Values = NDArray[Any]
@@ -19,25 +20,8 @@ Read = Callable[[Section, str, Any], Any]
 """Converts the value that stands at a place in a section. Raises BadConfiguration."""
 
 FOREVER = "forever"
-TIME_MAX_S = 10 * 365 * 86400.0
 PRIORITY_MAX = 1_000_000_000
 _KINDS = ("choice", "uniform", "exponential", "normal", "lognormal")
-
-
-def parse_duration_s(text: str) -> float | None:
-    """A Go duration, which may begin with days: `1d12h`. None for any other text."""
-    days = re.match(r"(\d+(?:\.\d+)?)d", text)
-    rest = duration_s(text[days.end() :] or "0s") if days else duration_s(text)
-    return None if rest is None else rest + (86400 * float(days[1]) if days else 0.0)
-
-
-def seconds(section: Section, place: str, given: Any) -> float:
-    found = parse_duration_s(str(given)) if isinstance(given, str | int) else None
-    if found is None or found > TIME_MAX_S:
-        raise section.error(
-            place, f"{given!r}: must be a duration with a unit, such as 90s, 5m or 1d (10 years at most)"
-        )
-    return found
 
 
 def seconds_or_forever(section: Section, place: str, given: Any) -> float:

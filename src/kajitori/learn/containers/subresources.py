@@ -28,8 +28,8 @@ from kajitori.why.http_request import HttpRequest
 
 
 class PlaygroundKubelets(SimulatedKubelets):
-    def __init__(self, nodes: ContainerNodes, mirrors: ComponentPods, clock: Clock, objects: Objects) -> None:
-        super().__init__(objects)
+    def __init__(self, nodes: ContainerNodes, mirrors: ComponentPods, objects: Objects, clock: Clock) -> None:
+        super().__init__(objects, clock)
         self._nodes, self._clock = nodes, clock
         self._mirrors = mirrors
 

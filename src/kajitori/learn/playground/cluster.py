@@ -96,7 +96,7 @@ async def running(
         volumes,
     )
     containers.programs = {**containers.programs, "etcdctl": etcdctl(storage)}
-    simulation = partial(PlaygroundKubelets, containers, mirrors, clock)
+    simulation = partial(PlaygroundKubelets, containers, mirrors)
     security = wiring.SecurityConfig(None, "10.89.0.1", simulation=simulation, components=control_plane.checks())
     guard = wiring.build(security, server.objects, registry, clock)
     tokens = TokenRequests(server.objects, HmacIssuer(), security.audiences, clock, guard.access.authorizer)

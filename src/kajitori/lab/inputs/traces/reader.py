@@ -68,11 +68,11 @@ def read_pods(entry: Section, path: Path, replaced: Collection[str]) -> Trace:
     """The `replaced` fields are not read. Raises BadConfiguration."""
     options = Options(entry, POD_FORMATS, POD_COLUMNS)
     table, fields = _fields(entry, path, options)
+    if "arrival" not in (*fields, *replaced):
+        _derive_arrival(table, fields)
     unread = set(replaced)
     if "duration" in (*replaced, *fields):
         unread |= {"start", "end"}
-    if {"duration", "end"} <= options.mapped.keys():
-        table.notes.append(f"the column of `end` is ignored: the run time is {fields['duration'].column.name}")
     if "deadlineAfter" in replaced:
         unread.add("deadline")
     for name, origins in (("end", {"start", "arrival"}), ("deadline", {"arrival"}), ("start", {"end"})):
@@ -82,6 +82,7 @@ def read_pods(entry: Section, path: Path, replaced: Collection[str]) -> Trace:
         unread.discard("arrival")  # other times count from it
     if {"deadline", "deadlineAfter"} <= fields.keys():
         raise entry.error("columns", "`deadline` and `deadlineAfter` say the same: keep one of them")
+    table.notes += _ignored_times(options, fields, unread)
     lookalikes.note_mapping(table, {name: field for name, field in fields.items() if name not in unread})
     found = _values(table, options, {name: field for name, field in fields.items() if name not in unread})
     if "tenant" in found and not options.format.has_hashed_names:
@@ -90,10 +91,33 @@ def read_pods(entry: Section, path: Path, replaced: Collection[str]) -> Trace:
         gpus = found["gpus"] = found["gpus"] * found.get("gpuShare", WHOLE) // WHOLE
         why = "must be a fraction of one GPU, or whole GPUs: round it"
         table.reject((gpus > WHOLE) & (gpus % WHOLE > 0), fields["gpus"].column, why)
+    if "arrival" in found and fields["arrival"].name == "end":
+        found["arrival"] = found["arrival"] - found["duration"]
     _relate_times(table, fields, found)
     others = _others(table, [field.column for field in fields.values()])
     kept = {name: column[table.kept] for name, column in found.items() if name not in ("gpuShare", *MOMENTS[1:])}
     return Trace(kept, others, table.report(), options.format)
+
+
+def _ignored_times(options: Options, fields: Mapping[str, Field], unread: Collection[str]) -> Iterator[str]:
+    """Notes on the mapped columns that the run time does not need."""
+    if "end" in options.mapped and "end" in fields and "end" in unread:
+        source = fields["duration"].column.name if "duration" in fields else "the entry's `duration`"
+        yield f"the column of `end` is ignored: the run time is {source}"
+    if "start" in options.mapped and "start" in unread and fields["start"] is not fields.get("arrival"):
+        yield "the column of `start` is ignored: it only serves to compute the run time from `end`"
+
+
+def _derive_arrival(table: Table, fields: dict[str, Field]) -> None:
+    """Without a column of arrivals, a job arrives at its start, or at its end minus its duration."""
+    if "start" in fields:
+        fields["arrival"] = fields["start"]
+        table.notes.append(
+            f"no column is mapped to `arrival`: jobs arrive at their start, {fields['start'].column.name}"
+        )
+    elif {"end", "duration"} <= fields.keys():
+        fields["arrival"] = fields.pop("end")
+        table.notes.append("no column is mapped to `arrival`: jobs arrive at their end minus their duration")
 
 
 def read_nodes(entry: Section, path: Path) -> tuple[Table, Mapping[str, Field], Columns]:
