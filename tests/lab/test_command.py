@@ -37,6 +37,13 @@ def test_the_papers_experiment_runs_on_other_lists(tmp_path, capsys):
     assert "bestfit" in capsys.readouterr().out
 
 
+def test_the_report_lists_only_the_values_that_were_replaced(tmp_path):
+    (tmp_path / "e.yaml").write_text("{nodes: [{}], workload: [{cpu: 1}]}")
+    for options, is_listed in (((), False), (("--seeds", "2"), True)):
+        assert kajitori("lab", "run", tmp_path / "e.yaml", "--out", tmp_path, *options) == 0
+        assert ("these values replaced" in (tmp_path / "report.html").read_text()) == is_listed
+
+
 def test_without_its_trace_the_example_says_how_to_pass_one(capsys):
     assert kajitori("lab", "run", PAPER) == 1
     assert "does not exist: put it there, or pass --nodes-file" in capsys.readouterr().err

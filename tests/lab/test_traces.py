@@ -43,6 +43,15 @@ def test_alibabas_trace_reads_the_same_however_it_was_saved(tmp_path, saved):
     ]
 
 
+@pytest.mark.parametrize(
+    "columns",
+    [{"start": "began", "end": "ended"}, {"start": "began", "duration": "took"}, {"end": "ended", "duration": "took"}],
+)
+def test_any_two_of_start_end_and_duration_give_the_times(tmp_path, columns):
+    log = "began,ended,took\n50,150,100\n1050,1060,10\n"
+    assert pods_of(tmp_path, log, "submitted_s", "ended_s", columns=columns, cpu=1) == [(0, 100), (1000, 1010)]
+
+
 def test_a_node_list_has_models_that_pods_select(tmp_path):
     (tmp_path / "nodes.csv").write_text(NODES)
     nodes = [{"file": str(tmp_path / "nodes.csv"), "format": "alibaba-gpu"}]

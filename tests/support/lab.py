@@ -8,3 +8,29 @@ def simulated(source, **overrides):
     """The run of the first policy with the first seed."""
     experiment = lab.load(source, **overrides)
     return simulate(experiment, experiment.policies[0], experiment.seeds[0], lambda _: None)
+
+
+def hpa(target=50, metrics=None, **spec):
+    """A HorizontalPodAutoscaler for the service `web`."""
+    cpu = {
+        "type": "Resource",
+        "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": target}},
+    }
+    reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    spec = {"scaleTargetRef": reference, "maxReplicas": 40, "metrics": metrics or [cpu], **spec}
+    return {
+        "apiVersion": "autoscaling/v2",
+        "kind": "HorizontalPodAutoscaler",
+        "metadata": {"name": "web"},
+        "spec": spec,
+    }
+
+
+def with_service(autoscaler=None, duration="10m", **service):
+    """An experiment with the service `web`. By default, a pod serves 100 requests per second."""
+    return {
+        "nodes": [{"name": "w", "count": 2, "cpu": 16}],
+        "duration": duration,
+        "workload": [{"service": "web", "cpu": "500m", **service}],
+        "policies": [{"name": "fixed", "autoscaler": autoscaler}],
+    }

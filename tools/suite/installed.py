@@ -9,7 +9,18 @@ from pathlib import Path
 
 import kajitori
 
-_OPTIONAL = ("pytest", "_pytest", "matplotlib", "mcp", "nacl", "playwright", "js", "pyodide", "cloudpickle")
+_OPTIONAL = (
+    "pytest",
+    "_pytest",
+    "gymnasium",
+    "matplotlib",
+    "mcp",
+    "nacl",
+    "playwright",
+    "js",
+    "pyodide",
+    "cloudpickle",
+)
 """The packages that other extras, the user's tests and other systems provide."""
 _FOR_OTHER_SYSTEMS = "kajitori.kit.system."
 """The other modules import those of its modules that this system needs."""

@@ -18,8 +18,8 @@ from kajitori.lab.output.tables import columns_csv, csv_bytes, rows_csv
 
 SUMMARY, REPORT, FAILURES, DIFFERENCES = "summary.csv", "report.html", "failures.csv", "differences.csv"
 POINTS = "points"
-FOLDERS = ("pods", "jobs", "tenants", "timelines", "shares")
-"""Each has one file per run."""
+FOLDERS = ("pods", "jobs", "tenants", "timelines", "shares", "nodes", "services", "requests")
+"""Each has one file per run; the last two only with services."""
 
 
 class Results:
@@ -55,6 +55,18 @@ class Results:
     def tenants(self, policy: str, seed: int) -> Columns:
         """The table of a run's tenants, by column."""
         return self.runs[policy, seed].tenants
+
+    def nodes(self, policy: str, seed: int) -> Columns:
+        """The table of a run's nodes, by column."""
+        return self.runs[policy, seed].nodes
+
+    def services(self, policy: str, seed: int) -> Columns:
+        """The table of a run's services, by column."""
+        return self.runs[policy, seed].services
+
+    def requests(self, policy: str, seed: int) -> Columns:
+        """The load, pods and latency of each service during a run, by column."""
+        return self.runs[policy, seed].requests
 
     def shares(self, policy: str, seed: int) -> Columns:
         """The tenants' shares during a run, by column."""
@@ -114,9 +126,11 @@ class Results:
 
         :meta private:
         """
-        tables = run.pods, run.jobs, run.tenants, run.timeline, share_columns(run.timeline["time_s"], run.shares)
+        shares = share_columns(run.timeline["time_s"], run.shares)
+        tables = run.pods, run.jobs, run.tenants, run.timeline, shares, run.nodes, run.services, run.requests
         for folder, columns in zip(FOLDERS, tables, strict=True):
-            _write(directory / folder / _file_name(run.policy, run.seed), columns_csv(columns))
+            if columns:
+                _write(directory / folder / _file_name(run.policy, run.seed), columns_csv(columns))
         self._save_rows(directory / SUMMARY, self.summary)
 
     def _save_rows(self, path: Path, rows: list[dict[str, Any]]) -> None:

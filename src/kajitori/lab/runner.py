@@ -8,7 +8,7 @@ from typing import Any
 
 from kajitori.kit.system.resources import cores
 from kajitori.lab.engine.workers import run_all
-from kajitori.lab.inputs.experiment import Experiment, load
+from kajitori.lab.inputs.experiment import REAL, Experiment, loaded
 from kajitori.lab.inputs.sweeps import described
 from kajitori.lab.output.figures import unknown_choices
 from kajitori.lab.output.run_result import RunResult
@@ -17,7 +17,7 @@ from kajitori.lab.results import Results, remove_results
 from kajitori.lab.sweep_results import SweepResults
 
 
-def run(  # noqa: C901
+def run(
     experiment: str | Path | Mapping[str, Any] | Experiment,
     *,
     out: str | Path | None = None,
@@ -25,16 +25,17 @@ def run(  # noqa: C901
     progress: bool = True,
     **overrides: Any,
 ) -> Results:
-    """Run an experiment on `jobs` cores, by default all. `overrides` are those of `load`. A sweep gives SweepResults.
+    """Run an experiment on `jobs` cores, by default all, or one in the real mode.
+
+    `overrides` are those of `load`. A sweep gives SweepResults.
 
     With `out`, each run is saved there when it finishes; earlier results stay until the first one does. A run that
     fails is listed in `failures`, and the others continue. After Ctrl-C the finished runs are returned, with
     `interrupted` set. Raises BadConfiguration before anything runs, and OSError if `out` cannot be written.
     """
-    if not isinstance(experiment, Experiment):
-        experiment = load(experiment, **overrides)
-    elif overrides:
-        raise TypeError(f"pass {', '.join(overrides)} to load(): this experiment is loaded already")
+    experiment = loaded(experiment, overrides)
+    # Real runs beside each other would compete for the CPUs whose use they measure.
+    jobs = jobs or (1 if experiment.mode == REAL else cores())
     directory = None if out is None else Path(out)
     if directory:
         directory.mkdir(parents=True, exist_ok=True)
@@ -44,7 +45,7 @@ def run(  # noqa: C901
     shown.notes(experiment.notes)
     last: RunResult | None = None
     try:
-        with closing(run_all(experiment, max(1, jobs or cores()), shown.advanced)) as finished:
+        with closing(run_all(experiment, max(1, jobs), shown.advanced)) as finished:
             for point, each in finished:
                 if isinstance(each, RunResult) and not last:
                     shown.notes(unknown_choices({each.policy: [each]}, experiment))

@@ -13,7 +13,7 @@ The first rule that matches a pod applies. The annotation RUNS_FOR on a pod repl
 
 import re
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -26,6 +26,8 @@ from kajitori.configuration.section import BadConfiguration, Section, duration_s
 NAMESPACE, NAME, KEY = "kube-system", "simulated-pods", "rules.yaml"
 RUNS_FOR = "kajitori.dev/simulated-runs-for"
 """The annotation with a pod's own run time, such as `90s`."""
+READY_AFTER = "kajitori.dev/simulated-ready-after"
+"""The annotation with a pod's own time from its start to its readiness."""
 KILLED = 137
 """The exit code after SIGKILL."""
 OOM_KILLED = "OOMKilled"
@@ -98,10 +100,14 @@ _duration_s = lru_cache(maxsize=4096)(duration_s)
 def behaviour_of(pod: Object, rules: Sequence[Rule]) -> Behaviour:
     if (runs_s := annotated_run_time_s(pod)) is not None:
         return Behaviour(runs_s=runs_s)
+    found = DEFAULT
     for rule in rules:
         if rule.fits(pod):
-            return rule.behaviour
-    return DEFAULT
+            found = rule.behaviour
+            break
+    text = annotations_of(pod).get(READY_AFTER)
+    ready_s = None if text is None else _duration_s(text)
+    return found if ready_s is None else replace(found, ready_s=ready_s)
 
 
 def read_rules(config_map: Object | None) -> tuple[Rule, ...]:

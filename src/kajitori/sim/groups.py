@@ -28,7 +28,7 @@ GROUP = "kajitori.dev/node-group"
 NODES_MAX = 50_000
 FIELDS = (
     *("name", "count", "cpu", "memory", "pods", "gpus", "gpuModel", "resources", "labels", "zones", "taints"),
-    *("csiDrivers", "devices"),
+    *("csiDrivers", "devices", "price", "watts"),
 )
 _EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _AMOUNT_MAX = 2**60

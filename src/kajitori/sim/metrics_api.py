@@ -60,12 +60,12 @@ class MetricsApi:
 
     def _of_pods(self, context: RequestContext, metric: str) -> dict[str, float]:
         model, selector = self._demand.model, parse_label_selector(context.query.get("labelSelector"))
-        value_of, values = pod_metric(model, metric), {}
+        value_of, values = pod_metric(model, metric, model.loads), {}
         for pod in model.pods.values():
             document = pod.document
             is_named = namespace_of(document) == context.namespace and context.name in ("*", name_of(document))
             is_asked = is_named and selector.matches(labels_of(document))
-            if is_asked and not model.is_lost(node_name(document)) and (value := value_of(pod)) is not None:
+            if is_asked and node_name(document) not in model.lost_s and (value := value_of(pod)) is not None:
                 values[name_of(document)] = value
         return values
 

@@ -26,11 +26,12 @@ from kajitori.client.cache import Informer
 from kajitori.client.events import NORMAL, WARNING
 from kajitori.client.interface import Client, PatchType, WatchEventType
 from kajitori.client.resource_claims import fetch_claims
+from kajitori.configuration.section import duration_s
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.workqueue import WorkQueue
 from kajitori.sim import references, resizing
-from kajitori.sim.behaviour import DEFAULT, RUNS_FOR, Behaviour, Rule, annotated_run_time_s, behaviour_of
+from kajitori.sim.behaviour import DEFAULT, READY_AFTER, RUNS_FOR, Behaviour, Rule, annotated_run_time_s, behaviour_of
 from kajitori.sim.containers import Event
 from kajitori.sim.node import failure_of, node_address
 from kajitori.sim.pod_status import RESIZE_PENDING, PodInputs, next_status
@@ -104,7 +105,7 @@ class SimulatedPods:
             return
         if pod["spec"].get("nodeName") not in self._numbers or self._is_of_neighbour(pod):
             return
-        self._check_run_time(pod, old)
+        self._check_durations(pod, old)
         if pod.get("status", {}).get("podIP"):  # new addresses are given out only when all present ones are known
             self._address(pod)
         if old is not None and is_deleting(pod) and not is_deleting(old):
@@ -115,13 +116,14 @@ class SimulatedPods:
     def _is_of_neighbour(self, pod: Object) -> bool:
         return self._neighbour is not None and not self._neighbour.is_scripted(pod)
 
-    def _check_run_time(self, pod: Object, old: Object | None) -> None:
-        text = annotations_of(pod).get(RUNS_FOR)
-        if text is None or self._record is None or annotated_run_time_s(pod) is not None:
-            return
-        if old is None or not node_name(old) or annotations_of(old).get(RUNS_FOR) != text:
-            message = f"{RUNS_FOR}={text[:64]} is ignored: use a duration such as 90s or 2h"
-            self._record(node_name(pod), pod, Event(WARNING, "IgnoredAnnotation", message))
+    def _check_durations(self, pod: Object, old: Object | None) -> None:
+        for name in (RUNS_FOR, READY_AFTER):
+            text = annotations_of(pod).get(name)
+            if text is None or self._record is None or duration_s(text) is not None:
+                continue
+            if old is None or not node_name(old) or annotations_of(old).get(name) != text:
+                message = f"{name}={text[:64]} is ignored: use a duration such as 90s or 2h"
+                self._record(node_name(pod), pod, Event(WARNING, "IgnoredAnnotation", message))
 
     def _behaviour(self, pod: Object) -> Behaviour:
         """A pod's own run time is exact, although its status has only whole seconds."""

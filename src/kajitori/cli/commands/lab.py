@@ -20,7 +20,7 @@ from kajitori.kit.errors import CommandError
     ),
 )
 def lab() -> None:
-    """Compare scheduling policies in virtual time."""
+    """Compare scheduling and autoscaling policies in virtual time."""
 
 
 @lab.command()
@@ -38,11 +38,16 @@ def lab() -> None:
 @click.option("--seeds", metavar="SEEDS", help="Seeds, such as 1,2,3 or 42-51. [default: those of the experiment]")
 @click.option(
     "--mode",
-    type=click.Choice(["fast", "full"]),
-    metavar="fast|full",
-    help="The scheduler alone, or the whole control plane. [default: that of the experiment]",
+    type=click.Choice(["fast", "full", "real"]),
+    metavar="fast|full|real",
+    help="The scheduler alone, the whole control plane, or also real containers. [default: that of the experiment]",
 )
-@click.option("-j", "--jobs", type=click.IntRange(1, 1024), help="Number of parallel runs. [default: one per core]")
+@click.option(
+    "-j",
+    "--jobs",
+    type=click.IntRange(1, 1024),
+    help="Number of parallel runs. [default: one per core; 1 in the real mode]",
+)
 def run(**options: Any) -> None:
     """Run every policy of an experiment with every seed.
 

@@ -3,6 +3,7 @@
 import math
 from collections import Counter
 from collections.abc import Callable, Sequence
+from typing import Protocol
 
 from kajitori.api.kinds.pod_groups import min_count, pod_group_of
 from kajitori.api.meta import Object, ObjectKey, key_of
@@ -23,6 +24,15 @@ NodeEvent = tuple[float, int, str]
 """The time, 1 for a failure or -1 for its end, and the node."""
 
 
+class Services(Protocol):
+    """What has to be done for services, besides scheduling their pods."""
+
+    @property
+    def next_s(self) -> float: ...
+
+    async def tick(self, now_s: float) -> None: ...
+
+
 class Driver:
     """`on_instant` is called after each instant; it may raise to end the run."""
 
@@ -36,6 +46,7 @@ class Driver:
         self._regrouped = self._idle = 0
         self._step: Callable[[], None] = lambda: None
         self._every_s, self._step_s = 0.0, math.inf
+        self.services: Services | None = None
         self.arrived = 0
         self.last_arrival_s = 0.0
 
@@ -55,6 +66,7 @@ class Driver:
                 arrivals[self.arrived].time_s if self.arrived < len(arrivals) else math.inf,
                 agenda[-1][0] if agenda else math.inf,
                 owner.next_deadline_s(),
+                self.services.next_s if self.services else math.inf,
             )
             now_s = now_s if has_stepped else min(planned_s, clock.next_due_s() - START_S, self._step_s)
             if duration_s < math.inf and now_s > duration_s:
@@ -63,6 +75,8 @@ class Driver:
             if planned_s == duration_s == math.inf and self._is_over(now_s, event_s):
                 return self._ledger.changed_s
             await backend.jump_to(START_S + now_s)
+            if self.services:
+                await self.services.tick(now_s)
             while agenda and agenda[-1][0] <= now_s:
                 event_s, change, node = agenda.pop()
                 await self._change_node(node, change)
@@ -73,13 +87,16 @@ class Driver:
                 self.arrived, self.last_arrival_s = self.arrived + 1, now_s
             await backend.schedule()
             if owner.next_deadline_s() <= now_s:
-                for uid in owner.overdue():
-                    await backend.drop(uid)
-                await backend.schedule()
+                await self._drop_overdue()
             if has_stepped := self._step_s <= now_s and not owner.has_work:
                 self._step_s += self._every_s
                 self._step()
             self._on_instant()
+
+    async def _drop_overdue(self) -> None:
+        for uid in self._owner.overdue():
+            await self._backend.drop(uid)
+        await self._backend.schedule()
 
     def _is_over(self, next_s: float, event_s: float) -> bool:
         ledger = self._ledger

@@ -2,21 +2,24 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from kajitori.api.meta import Object, name_of
+from kajitori.api.objects.pods import pod_requests
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import LABEL_NAMESPACE_NAME
 from kajitori.controllers.nodes.health import is_evicting
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Timer, VirtualClock
+from kajitori.lab.demand import request_of
 from kajitori.lab.engine.backend import devices_of, node_objects
-from kajitori.lab.engine.ledger import DROPPED, EVICTED, PREEMPTED, SUCCEEDED, Ledger, NodeRecord
+from kajitori.lab.engine.ledger import DELETED, DROPPED, EVICTED, PREEMPTED, SUCCEEDED, Ledger, NodeRecord
 from kajitori.lab.engine.outages import Outages, eviction_delay_s, toleration_s
 from kajitori.lab.engine.timers import Retries
 from kajitori.lab.inputs.arrivals import SYSTEM_PRIORITIES
 from kajitori.lab.inputs.objects import resource_of
+from kajitori.lab.jobs import Size
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
@@ -47,6 +50,8 @@ class FastBackend:
         self._evictions: defaultdict[str, list[Timer]] = defaultdict(list)
         self._unreported: defaultdict[str, list[str]] = defaultdict(list)
         """The pods of each failed node that have finished or were evicted. They leave when the node returns."""
+        self.on_node: Callable[[str], None] = lambda _name: None
+        """Called when a node has joined, failed or returned."""
 
     async def jump_to(self, time_s: float) -> None:
         self._clock.jump_to(time_s)
@@ -92,6 +97,7 @@ class FastBackend:
             return
         self._outages.set_failed(node, failed)
         self._has_new_outages = True
+        self.on_node(node)
         if not failed:
             for uid in self._unreported.pop(node, ()):
                 self._remove(uid, SUCCEEDED)
@@ -105,6 +111,7 @@ class FastBackend:
         self._outages.add(node)
         self._has_new_outages = True
         self.core.put_node(node)
+        self.on_node(shape.name)
 
     def remove_node(self, name: str) -> None:
         table = self.core.cluster.nodes
@@ -167,6 +174,27 @@ class FastBackend:
             deleted = pod["metadata"] | {"deletionTimestamp": timestamp(self._clock.now())}
             self.core.put_pod(pod | {"metadata": deleted}, pod)
             self._leave(uid, table.node_of_pod(uid))
+
+    def terminate(self, uid: str) -> None:
+        """Delete a pending or running pod, as its controller does."""
+        if self._ledger.open[uid].node:
+            self.delete(uid, DELETED)
+        else:
+            self._remove(uid, DELETED)
+
+    def resize(self, uid: str, pod: Object) -> bool:
+        """Give a pod the requests of this new version. Returns False if its node has failed or has no room."""
+        record, table = self._ledger.open[uid], self.core.cluster.nodes
+        request = request_of(pod_requests(pod))
+        if record.node and (row := table.row(record.node)) is not None:
+            growth = {"cpu": request.cpu_milli - record.request.cpu_milli}
+            growth["memory"] = request.memory_bytes - record.request.memory_bytes
+            free = {name: table.allocatable_of(name)[row] - table.requested_of(name)[row] for name in growth}
+            if self.has_failed(record.node) or any(growth[name] > max(0, free[name]) for name in growth):
+                return False
+        record.request, record.owner.job.size = request, Size(*request[:3])
+        self.core.put_pod(pod, pod)
+        return True
 
     def _leave(self, uid: str, node: str) -> None:
         if node in self._outages.failed:

@@ -91,6 +91,9 @@ class Ledger:
         self.expected: dict[tuple[str, str], JobRecord] = {}
         """The jobs of pods that are being created, by namespace and name. Any other pod is a job of its own."""
         self.on_end: Callable[[Record], None] = lambda _: None
+        self.on_start: Callable[[str, Object, str], None] = lambda _uid, _pod, _node: None
+        self.on_leave: Callable[[str], None] = lambda _uid: None
+        """Called when a pod has got its node, and when one has ended."""
         self.pending = 0
         self.changed_s = 0.0
         self.busy_until_s = 0.0
@@ -143,6 +146,7 @@ class Ledger:
             self._start(owner, table)
         owner.running += 1
         self.pending -= 1
+        self.on_start(uid, pod, node)
         if runs_s < math.inf:
             if job.speed != 1:
                 runs_s = on_tick(job.pause_s + (runs_s - job.pause_s) / job.speed)
@@ -175,6 +179,7 @@ class Ledger:
             self._stop(record)
         else:
             self.pending -= 1
+        self.on_leave(uid)
         self.on_end(record)
 
     def _stop(self, record: Record) -> None:

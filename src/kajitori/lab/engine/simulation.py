@@ -18,18 +18,21 @@ from kajitori.lab.engine.fast import FastBackend
 from kajitori.lab.engine.ledger import Ledger
 from kajitori.lab.engine.owner import Owner
 from kajitori.lab.engine.queued import QueueBackend
+from kajitori.lab.engine.services import ModelledServices
 from kajitori.lab.engine.stepping import ClusterControl, Step
 from kajitori.lab.errors import RunFailed as RunFailed
 from kajitori.lab.errors import check_ran, described, failing_as
 from kajitori.lab.inputs.arrivals import Workload
-from kajitori.lab.inputs.experiment import FAST, Experiment
+from kajitori.lab.inputs.experiment import Experiment
 from kajitori.lab.inputs.policies import Policy
 from kajitori.lab.inputs.study import SPEED_MAX, SPEED_MIN
 from kajitori.lab.jobs import Job, Labels, Speed, SpeedTable, WorkModel
 from kajitori.lab.output.metrics import measure
+from kajitori.lab.output.node_results import NodeUse
 from kajitori.lab.output.own_metrics import add_own_metrics
 from kajitori.lab.output.run_result import RunResult
 from kajitori.lab.plugins import Gpus, GpuShare, Prepared
+from kajitori.lab.plugins.usage import Usage
 from kajitori.lab.queues.built_in import QUEUE_POLICIES
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import PluginError
@@ -75,7 +78,7 @@ async def _simulate(
     nodes, workload = experiment.nodes_of(seed), experiment.workload_of(seed)
     profile = _profile(policy, workload, TieBreak(experiment.tie_break, seed))
     study, backoff = experiment.study, BACKOFF if policy.has_backoff else NO_BACKOFF
-    if experiment.mode == FAST:
+    if not experiment.is_full:
         clock = VirtualClock(START_S)
     else:
         from kajitori.lab.engine.full import STARTUP_S, full_backend  # the API server takes a second to import
@@ -86,7 +89,7 @@ async def _simulate(
     cluster: AbstractAsyncContextManager[FastBackend | FullBackend]
     if policy.queue:
         cluster = nullcontext(QueueBackend(nodes, profile, clock, ledger, owner, policy.queue))
-    elif experiment.mode == FAST:
+    elif not experiment.is_full:
         cluster = nullcontext(FastBackend(nodes, profile, clock, ledger, backoff))
     else:
         cluster = full_backend(nodes, profile, clock, ledger, backoff, seed)
@@ -97,20 +100,27 @@ async def _simulate(
         if errors.first:
             raise RunFailed(errors.first)
         ended = 1 - len(ledger.open) / max(1, len(ledger.records))
-        on_progress(driver.arrived / max(1, len(workload.arrivals)) * (0.9 + 0.1 * ended))
+        arrived = driver.arrived / max(1, len(workload.arrivals)) * (0.9 + 0.1 * ended)
+        on_progress(ledger.now_s() / experiment.duration_s if workload.services else arrived)
 
     async with cluster as backend:
         driver = Driver(backend, clock, ledger, owner, on_instant)
+        services = None
+        if workload.has_usage or Usage in backend.core.cluster.trackers:
+            services = driver.services = ModelledServices(experiment, policy, workload, backend, clock, ledger)
         if policy.step:
             assert isinstance(backend, FastBackend)
-            control = ClusterControl(backend, clock, ledger, study.groups)
+            control = ClusterControl(backend, clock, ledger, study.groups, study.prices)
             driver.repeat(partial(_step, policy.step.name, policy.step.make(), control), policy.step_every_s)
         end_s = await driver.run(workload, _node_events(experiment, seed), experiment.duration_s)
         failures = [] if isinstance(backend, FastBackend) else await lasting_failures(backend.client)
     if isinstance(backend, QueueBackend):
         backend.close()
     window_s = study.window.from_s, driver.last_arrival_s if study.window.ends_at_last_arrival else study.window.until_s
-    run = measure(policy.name, seed, ledger, workload.mix, driver.last_arrival_s, end_s, window_s)
+    nodes_used = NodeUse(study.costs, services.meter.node_cpu_s() if services else None)
+    run = measure(policy.name, seed, ledger, workload.mix, driver.last_arrival_s, end_s, window_s, nodes_used)
+    if services:
+        services.add_results(run)
     run.warnings += [*policy.warnings, *never_fitting(ledger, profile.filters, policy), *about_restarts(ledger, owner)]
     run.warnings += [*failures, *uncounted_loss(run)]
     run.warnings += never_reached(experiment, policy, len(workload.arrivals) - driver.arrived, ledger, end_s)

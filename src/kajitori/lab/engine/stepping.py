@@ -33,13 +33,20 @@ class ClusterControl:
     turns. Wrong calls raise ValueError."""
 
     def __init__(
-        self, backend: FastBackend, clock: VirtualClock, ledger: Ledger, groups: Mapping[str, Sequence[NodeShape]]
+        self,
+        backend: FastBackend,
+        clock: VirtualClock,
+        ledger: Ledger,
+        groups: Mapping[str, Sequence[NodeShape]],
+        prices: Mapping[str, float] = {},
     ) -> None:
         self._backend, self._clock, self._ledger, self._shapes = backend, clock, ledger, groups
         self._numbers = Counter(record.shape.labels.get(GROUP, "") for record in ledger.nodes.values())
         self._sizes: dict[str, Size] = {}
         self.groups = {name: Size(*capacity_of(amounts(shapes[0].capacity))) for name, shapes in groups.items()}
         """The capacity of one node of each group."""
+        self.prices = dict(prices)
+        """The price of a node hour, for the groups that have one."""
         self.starting: Counter[str] = Counter()
         """The number of each group's nodes that were added and have not yet joined."""
 

@@ -108,6 +108,14 @@ def _suspects(policy: Policy) -> str:
     return f"; check what these plugins do and return: {', '.join(own)}" if own else ""
 
 
+def _runner_of(policy: Policy) -> Callable[[Experiment, Policy, int, Callable[[float], None]], RunResult]:
+    if not policy.is_real:
+        return simulate
+    from kajitori.lab.real.run import run_real  # other runs need no HTTP client
+
+    return run_real
+
+
 def _stalled() -> None:
     raise TimeoutError(f"virtual time has not advanced for {STALL_S:g} s of CPU time")
 
@@ -130,7 +138,7 @@ def _work(sender: Connection, experiment: Experiment, policy: Policy, seed: int)
 
     result: RunResult | RunFailure
     try:
-        result = simulate(experiment, policy, seed, report)
+        result = _runner_of(policy)(experiment, policy, seed, report)
         result.cpu_s = time.process_time()
     except RunFailed as error:
         result = RunFailure(policy.name, seed, str(error))

@@ -9,8 +9,10 @@ from zlib import crc32
 
 import numpy as np
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, ObjectKey
 from kajitori.lab.demand import Mix
+from kajitori.lab.services.service import Service
+from kajitori.sim.demand.load import Load
 
 PODS_MAX = 5_000_000
 TICK_S = 2.0**-9
@@ -46,6 +48,11 @@ class Workload:
     """Namespaces and PriorityClasses that the pods need, by kind and name."""
     arrivals: list[Arrival] = field(default_factory=list)
     mix: Mix = field(default_factory=Counter)
+    services: list[Service] = field(default_factory=list)
+    loads: dict[ObjectKey, Load] = field(default_factory=dict)
+    """The demand on services and on generated pods. Their times count from the start of the run."""
+    has_usage: bool = False
+    """Whether any pod uses something else than it requests."""
 
     def need_namespace(self, name: str) -> None:
         self.setup.setdefault(

@@ -17,9 +17,12 @@ from kajitori.lab.inputs.arrivals import Source, Workload, generator, on_tick
 from kajitori.lab.inputs.code import Code
 from kajitori.lab.inputs.manifests import ManifestSource, check_together
 from kajitori.lab.inputs.nodes import Failure, read_failures, read_node_file
+from kajitori.lab.inputs.patterns import Pattern
 from kajitori.lab.inputs.pods import PodSource
 from kajitori.lab.inputs.policies import DEFAULT, Policy, entry_of
 from kajitori.lab.inputs.presentation import Presentation, read_presentation
+from kajitori.lab.inputs.service_support import check_real_mode, check_services
+from kajitori.lab.inputs.services import Rollout, ServiceSource, read_rollouts
 from kajitori.lab.inputs.snapshot import Snapshot
 from kajitori.lab.inputs.study import STUDY_FIELDS, Study, read_study
 from kajitori.lab.jobs import SpeedTable
@@ -27,7 +30,7 @@ from kajitori.scheduler.framework import Bind, Permit, PreBind
 from kajitori.scheduler.model.tie_break import Rule
 from kajitori.sim.groups import NODES_MAX, NodeShape, read_groups
 
-FAST, FULL = MODES = ("fast", "full")
+FAST, FULL, REAL = MODES = ("fast", "full", "real")
 SEEDS_MAX = 10_000
 _FIELDS = (
     *("name", "description", "mode", "snapshot", "nodes", "shuffleNodes", "workload", "events", *STUDY_FIELDS),
@@ -61,7 +64,7 @@ class Experiment:
     points: Sequence["Experiment"] = ()
     """With a sweep, one experiment for each combination of values. The other fields are those of the first."""
     mode: str
-    """Whether runs use only the scheduling core or the whole control plane."""
+    """Whether runs use only the scheduling core or the whole control plane, or also real containers."""
     nodes: Sequence[NodeShape]
     """The nodes at the start of a run."""
     shuffles_nodes: bool
@@ -79,6 +82,23 @@ class Experiment:
     """The seeds; each policy runs once with each."""
     study: Study
     """The further settings of a queue study."""
+    rollouts: Sequence[Rollout] = ()
+    """The rolling updates of services."""
+
+    @property
+    def services(self) -> list[ServiceSource]:
+        """The services of the workload."""
+        return [source for source in self.sources if isinstance(source, ServiceSource)]
+
+    @property
+    def window_s(self) -> tuple[float, float]:
+        """The beginning and the end of the time in which services are measured."""
+        return self.study.window.from_s, min(self.study.window.until_s, self.duration_s)
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the runs in virtual time have the whole control plane."""
+        return self.mode == FULL or (self.mode == REAL and bool(self.rollouts))
 
     @property
     def run_count(self) -> int:
@@ -142,6 +162,15 @@ def load(
     return replace(points[0], points=points, notes=notes, inputs=inputs)
 
 
+def loaded(source: str | Path | Mapping[str, Any] | Experiment, overrides: Mapping[str, Any]) -> Experiment:
+    """As `load`, but an experiment stands for itself. Raises TypeError if that has overrides."""
+    if not isinstance(source, Experiment):
+        return load(source, **overrides)
+    if overrides:
+        raise TypeError(f"pass {', '.join(overrides)} to load(): this experiment is loaded already")
+    return source
+
+
 class _Reader:
     """`files` are the plugin files that are loaded already."""
 
@@ -169,7 +198,7 @@ class _Reader:
         duration_s = on_tick(values.field(document, "duration", values.seconds_or_forever, math.inf))
         seeds, policies, snapshot = _seeds(document), self._policies(selected, mode), self._snapshot()
         nodes = self._nodes(snapshot.nodes if snapshot else [])
-        sources = self._sources(nodes, full=mode == FULL, has_end=duration_s < math.inf)
+        sources = self._sources(nodes, full=mode == FULL, duration_s=duration_s)
         if not sources and not snapshot:
             raise document.error("workload", "required: a list such as [{count: 100, cpu: 1, duration: 5m}]")
         sources = [snapshot, *sources] if snapshot else sources
@@ -180,7 +209,14 @@ class _Reader:
             and max(speed.across_nodes, speed.across_zones) > 1
         ):
             self._notes.append("jobProgress.speed: a factor above 1 makes a spread gang faster; for 90 %, write 0.9")
-        for path in self._files:
+        services = [source for source in sources if isinstance(source, ServiceSource)]
+        events = list(document.sections("events"))
+        rollouts = read_rollouts((event for event in events if event.has("rollout")), services, duration_s)
+        self._notes += check_services(document, services, policies, seeds, has_rollouts=bool(rollouts))
+        if mode == REAL:
+            check_real_mode(document, sources, policies, seeds, duration_s)
+            policies = [each for policy in policies for each in (policy, policy.on_real_containers())]
+        for path in (*self._files, *(path for policy in policies for path in policy.autoscalers.files)):
             self._note(path)
         return Experiment(
             name=document.text("name", document.file.stem),
@@ -196,7 +232,8 @@ class _Reader:
             shuffles_nodes=document.flag("shuffleNodes"),
             sources=sources,
             study=study,
-            failures=read_failures(document.sections("events"), nodes),
+            failures=read_failures((event for event in events if not event.has("rollout")), nodes),
+            rollouts=rollouts,
             duration_s=duration_s,
             policies=policies,
             tie_break="first" if document.text("tieBreak", one_of=("random", "first")) == "first" else "random",
@@ -210,7 +247,10 @@ class _Reader:
         return baseline if baseline in names else names[0]
 
     def _path(self, entry: Section, field: str) -> Path:
-        replacement, flag = self._replacements.get(field, (None, "")) if entry.place != "snapshot" else (None, "")
+        """The file of a field, or the one that replaces it."""
+        return self._file(entry, field, *self._replacements[field])
+
+    def _file(self, entry: Section, field: str, replacement: str | Path | None = None, flag: str = "") -> Path:
         given = entry.fields.get(field)
         if not replacement and not (isinstance(given, str | Path) and given):
             raise entry.error(field, "must be the path of a file" + (f", or pass {flag}" if flag else ""))
@@ -236,9 +276,9 @@ class _Reader:
         if not document.has("snapshot"):
             return None
         if not isinstance(document.fields["snapshot"], dict):
-            return Snapshot(self._path(document, "snapshot"), reschedule=False)
+            return Snapshot(self._file(document, "snapshot"), reschedule=False)
         entry = document.section("snapshot").only("file", "reschedule")
-        return Snapshot(self._path(entry, "file"), reschedule=entry.flag("reschedule"))
+        return Snapshot(self._file(entry, "file"), reschedule=entry.flag("reschedule"))
 
     def _nodes(self, existing: Sequence[NodeShape]) -> list[NodeShape]:
         entries = list(self._document.sections("nodes"))
@@ -262,24 +302,39 @@ class _Reader:
             names.add(node.name)
         return nodes
 
-    def _sources(self, nodes: Sequence[NodeShape], *, full: bool, has_end: bool) -> list[Source]:
+    def _sources(self, nodes: Sequence[NodeShape], *, full: bool, duration_s: float) -> list[Source]:
         found: list[Source] = []
         names: set[str] = set()
         unnamed = 0
         for entry in self._document.sections("workload"):
             if "manifests" in entry.fields:
-                found.append(ManifestSource(entry, self._path(entry, "manifests"), full=full, has_end=has_end))
+                has_end = duration_s < math.inf
+                found.append(ManifestSource(entry, self._file(entry, "manifests"), full=full, has_end=has_end))
                 continue
-            unnamed += not entry.has("name")
-            name = entry.text("name", f"pod{unnamed}" if unnamed > 1 else "pod")
+            field = "service" if "service" in entry.fields else "name"
+            unnamed += not entry.has(field)
+            name = entry.text(field, f"pod{unnamed}" if unnamed > 1 else "pod")
             if label_errors(name) or name in names:
-                raise entry.error("name", f"{name!r}: give each entry its own name of lowercase letters, digits and -")
+                raise entry.error(field, f"{name!r}: give each entry its own name of lowercase letters, digits and -")
             names.add(name)
-            trace = self._path(entry, "trace") if "trace" in entry.fields else None
-            found.append(source := PodSource(entry, name, trace, nodes))
+            source: ServiceSource | PodSource
+            if field == "service":
+                source = ServiceSource(entry, self._file, duration_s)
+            else:
+                source = self._pods(entry, name, nodes, duration_s)
+            found.append(source)
             self._notes += source.notes
         check_together([source for source in found if isinstance(source, ManifestSource)])
         return found
+
+    def _pods(self, entry: Section, name: str, nodes: Sequence[NodeShape], duration_s: float) -> PodSource:
+        utilization = None
+        if entry.has("utilization"):
+            utilization = Pattern(entry, "utilization", values.non_negative, self._file, duration_s)
+            self._notes += utilization.notes
+        return PodSource(
+            entry, name, self._path(entry, "trace") if "trace" in entry.fields else None, nodes, utilization
+        )
 
     def _policies(self, selected: Sequence[Any] | None, mode: str) -> list[Policy]:
         document, listed = self._document, self._document.fields.get("policies", [DEFAULT])
@@ -294,7 +349,7 @@ class _Reader:
             policy = Policy(entry, self._directory, files)
             if found.setdefault(policy.name.lower(), policy) is not policy:
                 raise entry.error("name", f"two policies are named {policy.name}: give each its own name")
-            for step in (Permit, PreBind, Bind) if mode == FAST else ():
+            for step in (Permit, PreBind, Bind) if mode != FULL else ():
                 for plugin in policy.profile().of(step):
                     if not type(plugin).__module__.startswith("kajitori.scheduler."):
                         why = f"the {step.__name__} plugin {plugin.name} needs an API server: set `mode: full`"

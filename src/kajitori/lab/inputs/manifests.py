@@ -81,7 +81,8 @@ class ManifestSource:
         checked(resource, obj, error)
         has_rules = (kind, namespace_of(obj), name_of(obj)) == ("ConfigMap", behaviour.NAMESPACE, behaviour.NAME)
         if not self._full and (kind in _NEED_CONTROLLERS or has_rules):
-            raise error("kind", f"this {kind} {_FULL}")
+            other = ", or make it the `autoscaler` of a policy" if kind == "HorizontalPodAutoscaler" else ""
+            raise error("kind", f"this {kind} {_FULL}{other}")
         if not has_end and (kind == "CronJob" or has_rules):
             raise error("kind", f"with this {kind} the end of a run is not known: set the experiment's `duration`")
         _check_simulated(obj, error, has_rules=has_rules)

@@ -1,9 +1,10 @@
 """The nodes of an experiment, and the events that make them fail and return."""
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 
@@ -47,6 +48,27 @@ def read_node_file(entry: Section, path: Path) -> tuple[list[NodeShape], list[st
     return list(found.values()), table.report()
 
 
+class NodeCost(NamedTuple):
+    """The price of a node hour, and the power of a node without and with full use of its CPUs."""
+
+    price: float = 0.0
+    idle_watts: float = 0.0
+    busy_watts: float = 0.0
+
+
+def read_node_cost(group: Section) -> NodeCost:
+    """Raises BadConfiguration."""
+    price = values.field(group, "price", values.non_negative, 0.0)
+    if not isinstance(group.fields.get("watts"), dict):
+        watts = values.field(group, "watts", values.non_negative, 0.0)
+        return NodeCost(price, watts, watts)
+    power = group.section("watts").only("idle", "busy")
+    idle, busy = (values.field(power, name, values.non_negative, -1.0) for name in ("idle", "busy"))
+    if not 0 <= idle <= busy:
+        raise group.error("watts", "must be a number, or have `idle` and a `busy` that is not less")
+    return NodeCost(price, idle, busy)
+
+
 @dataclass(frozen=True, slots=True)
 class Failure:
     """`count` of the candidates, chosen by the seed, are unreachable from `at_s` until `until_s`."""
@@ -61,8 +83,8 @@ class Failure:
         return [self.candidates[at] for at in sorted(chosen.tolist())]
 
 
-def read_failures(events: Iterator[Section], nodes: Sequence[NodeShape]) -> list[Failure]:
-    return [_failure(event.only("at", "fail", "count", "for"), nodes) for event in events]
+def read_failures(events: Iterable[Section], nodes: Sequence[NodeShape]) -> list[Failure]:
+    return [_failure(event.only("at", "fail", "count", "for", "rollout"), nodes) for event in events]
 
 
 def _failure(event: Section, nodes: Sequence[NodeShape]) -> Failure:

@@ -11,7 +11,7 @@ import numpy as np
 
 from kajitori.api.formats import label_errors
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.objects.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
 from kajitori.api.values.quantity import milli, value
 from kajitori.configuration.section import BadConfiguration, Section
@@ -21,11 +21,14 @@ from kajitori.lab.inputs import values
 from kajitori.lab.inputs.arrivals import PODS_MAX, Arrival, Handling, Workload, duration_text, generator, on_tick
 from kajitori.lab.inputs.gangs import PodLimits
 from kajitori.lab.inputs.objects import checked
+from kajitori.lab.inputs.patterns import Pattern
 from kajitori.lab.inputs.traces.formats import CSV, POD_FORMATS, Format
 from kajitori.lab.inputs.traces.options import FIELDS
 from kajitori.lab.inputs.traces.reader import DEADLINE, ESTIMATE, Columns, Row, read_pods
 from kajitori.lab.inputs.values import PRIORITY_MAX, TIME_MAX_S, Draw, Read, Values, distribution, field
 from kajitori.sim.behaviour import RUNS_FOR
+from kajitori.sim.demand.load import Load
+from kajitori.sim.demand.series import Series
 from kajitori.sim.groups import NodeShape, checked_labels, quantity
 
 WORKLOAD = "kajitori.dev/workload"
@@ -47,7 +50,7 @@ _DRAWN: dict[str, tuple[Read, bool, object]] = {
 }
 """The reader of each field, whether it may have a continuous distribution, and its default."""
 _COMMON = ("name", "namespace", "count", "start", "every", "patience", "restart", "gpusPerPod", "cpusPerPod", *_DRAWN)
-_TEMPLATE = ("labels", "resources", "spec")
+_TEMPLATE = ("labels", "resources", "spec", "utilization")
 _OF_TRACES = ("trace", "shuffle", "fillGpusTo", "arrivalScale", *FIELDS)
 _CPU_MILLI_MAX = 10**9
 
@@ -71,8 +74,16 @@ def handling_of(entry: Section) -> Handling:
 class PodSource:
     """A field of the entry replaces the trace's column. `notes` say how the trace was read."""
 
-    def __init__(self, entry: Section, name: str, trace: Path | None, nodes: Sequence[NodeShape]) -> None:
-        entry.only(*_COMMON, *_TEMPLATE, *(_OF_TRACES if trace else ("trace", "manifests")))
+    def __init__(
+        self,
+        entry: Section,
+        name: str,
+        trace: Path | None,
+        nodes: Sequence[NodeShape],
+        utilization: Pattern | None = None,
+    ) -> None:
+        self._utilization = utilization
+        entry.only(*_COMMON, *_TEMPLATE, *(_OF_TRACES if trace else ("trace", "manifests", "service")))
         self._name, self._namespace = name, entry.text("namespace", "default")
         if label_errors(self._namespace):
             raise entry.error("namespace", f"{self._namespace!r}: use lowercase letters, digits and hyphens")
@@ -164,6 +175,7 @@ class PodSource:
         replicas, others = columns["replicas"].tolist(), self._others | _expectations(columns)
         workload.mix.update(each for task, times in zip(tasks, replicas, strict=True) for each in task.requests * times)
         workload.need_namespace(self._namespace)
+        self._add_load(workload, seed)
         rows = self._rows(columns["gpus"] * columns["gang"] * columns["replicas"], seed)
         taken: dict[str, int] = {}
         for row, time_s in zip(rows, map(on_tick, self._times_s(len(rows), seed).tolist()), strict=True):
@@ -172,6 +184,15 @@ class PodSource:
                 copies = taken[task.name] = taken.get(task.name, 0) + 1
                 copy = task._replace(name=f"{task.name}.copy-{copies}") if copies > 1 else task
                 workload.arrivals.append(Arrival(time_s, partial(self._objects, copy), self._handling, cells))
+
+    def _add_load(self, workload: Workload, seed: int) -> None:
+        """Without a `utilization`, pods use the CPU that they request."""
+        pattern = self._utilization
+        series = pattern.series(seed, self._name, "utilization") if pattern else Series.constant(1)
+        load = Load(namespace=self._namespace, selector={WORKLOAD: self._name}, utilization=series)
+        # No Service can have this name.
+        workload.loads[ObjectKey(self._namespace, f"{self._name}.pods")] = load
+        workload.has_usage |= pattern is not None
 
     def _tasks(self, columns: Columns, workload: Workload) -> list[_Task]:
         given = columns["name"].tolist() if "name" in columns else [""] * self._count

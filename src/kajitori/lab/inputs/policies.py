@@ -1,5 +1,6 @@
 """Policies: scheduler profiles with a name, which may have a queue policy and a periodic step."""
 
+import copy
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
@@ -9,15 +10,18 @@ from typing import Any
 
 from kajitori.configuration.feature_gates import GANG_SCHEDULING, GENERIC_WORKLOAD
 from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.lab.engine.node_autoscaler import NodeAutoscaler
 from kajitori.lab.engine.stepping import Step
 from kajitori.lab.engine.timers import is_own
 from kajitori.lab.errors import described as described
 from kajitori.lab.inputs import values
 from kajitori.lab.inputs.arrivals import on_tick
+from kajitori.lab.inputs.autoscalers import Autoscalers
 from kajitori.lab.inputs.code import Code, Recipe
 from kajitori.lab.plugins import BUILT_IN, FairShare
 from kajitori.lab.queues.built_in import QUEUE_POLICIES, Drf
 from kajitori.lab.queues.queue import QueuePolicy
+from kajitori.lab.services.autoscaler import Autoscaler
 from kajitori.scheduler.configuration.document import read_document
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.feasibility.resource_fit import ResourceFilter
@@ -25,6 +29,9 @@ from kajitori.scheduler.framework import Plugin, PostFilter, PreEnqueue, QueueSo
 from kajitori.scheduler.plugins import PLUGINS
 
 DEFAULT = "default"
+FIXED = "fixed"
+"""The usual name of the policy without an autoscaler."""
+REAL_SUFFIX = " real"
 _CONTENT = ("score", "use", "queue", "plugins", "pluginConfig")
 _BY_NAME: dict[str, type[Plugin | QueuePolicy]] = {name.lower(): kind for name, kind in BUILT_IN.items()}
 _BY_NAME |= QUEUE_POLICIES
@@ -40,7 +47,7 @@ class Policy:
     queue and its preemption. Raises BadConfiguration."""
 
     def __init__(self, entry: Section, directory: Path, files: dict[Path, ModuleType]) -> None:
-        entry.only("name", *_CONTENT, "args", "backoff", "step")
+        entry.only("name", *_CONTENT, "args", "backoff", "step", "autoscaler")
         self.name = entry.text("name", required=True)
         if not _NAME.fullmatch(self.name):
             raise entry.error("name", f"{self.name!r}: use at most 63 letters, digits, spaces and - _ . +")
@@ -56,6 +63,9 @@ class Policy:
         self.step_every_s = 0.0
         if entry.has("step"):
             self.step, self.step_every_s = self._step()
+        self.autoscalers = Autoscalers(entry, self._code)
+        self.is_real = False
+        """Whether its runs use real containers."""
         self._document = self._profile_document([*self._scoring, *used])
         profile = self.profile()
         if self.queue:
@@ -73,7 +83,9 @@ class Policy:
         section = self.entry.section("step").only("use", "every", "args")
         if not (every_s := on_tick(values.field(section, "every", values.seconds, 0.0))):
             raise section.error("every", "required: the time between steps, such as 1m")
-        return Recipe(Step, {}, self._code, section, "use", section.section("args")), every_s
+        return Recipe(
+            Step, {"nodeautoscaler": NodeAutoscaler}, self._code, section, "use", section.section("args")
+        ), every_s
 
     def _check_beside_queue(self, profile: Profile) -> None:
         for point in (QueueSort, PreEnqueue, PostFilter):
@@ -92,8 +104,18 @@ class Policy:
         if (named := _BY_NAME.get(self.name.lower())) and named not in kinds and not has_own_code:
             fix = f"add `{_field_of(named)}: {named.name}`, or choose another name"
             yield f"the policy has the name of the built-in {named.name}, but does not use it: {fix}"
-        elif set(self.entry.fields) == {"name"} and self.name.lower() != DEFAULT:
+        elif set(self.entry.fields) == {"name"} and self.name.lower() not in (DEFAULT, FIXED):
             yield f"the policy has only a name, so it is the default scheduler; built in are {', '.join(_BY_NAME)}"
+
+    def with_entry(self, entry: Section) -> "Policy":
+        """Another policy of the same experiment."""
+        return Policy(entry, self._code.directory, self._code.files)
+
+    def on_real_containers(self) -> "Policy":
+        """The same policy for the real mode, under a name of its own."""
+        real = copy.copy(self)
+        real.name, real.is_real = self.name + REAL_SUFFIX, True
+        return real
 
     def weighted_tenants(self) -> list[str]:
         """The tenants that its arguments name."""
@@ -234,6 +256,8 @@ def entry_of(document: Section, number: int, given: Any) -> Section:
             raise document.error(place, f"{given!r}: must be one of {known}, or {{name: mine, score: FILE.py:CLASS}}")
         return entry_of(document, number, {"name": given})
     kind = given if isinstance(given, type) else type(given)
+    if issubclass(kind, Autoscaler):
+        return Section(document.file, place, {"name": kind.__name__, "autoscaler": given})
     if not issubclass(kind, Plugin | QueuePolicy):
         raise document.error(place, f"{given!r}: must be a name, or a mapping such as {{name: mine, score: fgd}}")
     # A subclass of a built-in policy must not be reported under that one's name.

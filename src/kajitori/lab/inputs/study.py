@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from kajitori.api.objects.gpus import GPU_MODEL
@@ -13,6 +13,7 @@ from kajitori.lab.inputs import values
 from kajitori.lab.inputs.arrivals import Source, Workload, on_tick
 from kajitori.lab.inputs.code import Code
 from kajitori.lab.inputs.manifests import ManifestSource, template_of
+from kajitori.lab.inputs.nodes import NodeCost, read_node_cost
 from kajitori.lab.inputs.policies import Policy
 from kajitori.lab.jobs import Speed, SpeedTable, WorkModel
 from kajitori.sim.groups import NodeShape, read_groups
@@ -40,6 +41,12 @@ class Study:
     metrics: Sequence[Callable[[Any], Any]]
     groups: Mapping[str, Sequence[NodeShape]]
     """The shapes of the nodes that a periodic step may add, by group: one for each of the group's zones."""
+    costs: Mapping[str, NodeCost] = field(default_factory=dict)
+    """By node group."""
+
+    @property
+    def prices(self) -> dict[str, float]:
+        return {group: cost.price for group, cost in self.costs.items() if cost.price}
 
 
 def read_study(
@@ -64,7 +71,9 @@ def read_study(
     _check_tenants(policies, sources, seeds)
     listed = document.fields.get("metrics") or []
     metrics = [code.function(each, document, "metrics") for each in (listed if isinstance(listed, list) else [listed])]
-    return Study(model, _window(document), metrics, groups)
+    listed_groups = (entry for entry in document.sections("nodes") if "file" not in entry.fields)
+    costs = {entry.text("name", "node"): read_node_cost(entry) for entry in listed_groups}
+    return Study(model, _window(document), metrics, groups, costs)
 
 
 def _window(document: Section) -> Window:

@@ -7,7 +7,7 @@ from functools import partial
 
 import numpy as np
 
-from kajitori.lab.inputs.experiment import Experiment
+from kajitori.lab.inputs.experiment import REAL, Experiment
 from kajitori.lab.inputs.presentation import FigureChoice
 from kajitori.lab.output.axes import duration_axis, linear_axis
 from kajitori.lab.output.charts import Mark
@@ -15,6 +15,7 @@ from kajitori.lab.output.differences import differences
 from kajitori.lab.output.metrics import SAMPLES
 from kajitori.lab.output.plots import Figure, Plots, band, metric_unit
 from kajitori.lab.output.run_result import Floats, RunResult
+from kajitori.lab.output.service_figures import ServiceFigures
 from kajitori.lab.output.tables import (
     ByPolicy,
     capitalized,
@@ -74,6 +75,7 @@ class _Catalog:
     def __init__(self, runs: ByPolicy, experiment: Experiment) -> None:
         self._runs, self._experiment = runs, experiment
         self._plots, self._over_time = Plots(experiment), TimeFigures(runs, experiment)
+        self._services = ServiceFigures(runs, experiment, self._over_time)
         self._allocated = f"{self._over_time.resource}_allocated_percent"
 
     def builders(self) -> dict[str, Builder]:
@@ -82,6 +84,7 @@ class _Catalog:
             "completion": self._completion,
             "waiting": self._waiting,
             **self._over_time.builders(),
+            **self._services.builders(),
             "fairness": self._fairness,
             "allocated": partial(self._by_seed, self._allocated),
             **{metric: partial(self._by_seed, metric) for metric in metrics if metric != "fairness"},
@@ -89,6 +92,17 @@ class _Catalog:
         }
 
     def defaults(self) -> list[str]:
+        experiment = self._experiment
+        if not experiment.services:
+            return self._defaults_for_jobs()
+        compared = experiment.presentation.metrics or ["violations_percent", "pod_hours"]
+        names = [*self._services.defaults(), *(DIFFERENCE + each for each in compared if len(experiment.seeds) > 1)]
+        if len(experiment.services) < len(experiment.sources):
+            return list(dict.fromkeys([*names, *self._defaults_for_jobs()]))
+        of_nodes = ("nodes-present", "pending") if experiment.mode != REAL else ()
+        return [*names, *(name for name in self._over_time.defaults() if name in of_nodes)]
+
+    def _defaults_for_jobs(self) -> list[str]:
         is_first = is_saturated(self._runs) and is_filling(self._runs)
         compared = self._experiment.presentation.metrics or [self._allocated if is_first else "completion_mean_s"]
         compared = [DIFFERENCE + metric for metric in compared] if len(self._experiment.seeds) > 1 else []

@@ -12,6 +12,7 @@ from kajitori.api.objects.gpus import WHOLE
 from kajitori.lab.demand import Mix
 from kajitori.lab.engine.ledger import DROPPED, EVICTED, PREEMPTED, SUCCEEDED, Ledger, Record
 from kajitori.lab.output import job_results
+from kajitori.lab.output.node_results import NodeUse, cost_metrics, node_columns
 from kajitori.lab.output.occupancy import RESOURCES, Occupancy, Pods
 from kajitori.lab.output.run_result import Columns, Floats, RunResult
 from kajitori.scheduler.model.node_table import Mask
@@ -21,7 +22,14 @@ _SIZES = {"cpu": "CPU", "gpu": "GPU"}
 
 
 def measure(
-    policy: str, seed: int, ledger: Ledger, mix: Mix, last_arrival_s: float, end_s: float, window_s: tuple[float, float]
+    policy: str,
+    seed: int,
+    ledger: Ledger,
+    mix: Mix,
+    last_arrival_s: float,
+    end_s: float,
+    window_s: tuple[float, float],
+    use: NodeUse,
 ) -> RunResult:
     """Averages over time are those within the window; the other metrics are of the jobs that arrived within it.
 
@@ -42,6 +50,7 @@ def measure(
     percentiles = np.percentile(scheduled, [50, 95, 99, 100]) if len(scheduled) else [math.nan] * 4
     from_s, until_s = window_s[0], window_s[1] if 0 < window_s[1] < math.inf else span_s
     totals, measured = occupancy.integrals(from_s, until_s), job_results.measured(jobs)
+    by_node = node_columns(nodes, pods, use, (from_s, max(from_s, until_s)))
     metrics = {
         "pods": len(waits_s),
         "scheduled": len(scheduled),
@@ -60,6 +69,7 @@ def measure(
         "fairness": job_results.jain(np.array(list(service.values()))),
         **job_results.job_metrics(measured),
         "node_hours": totals["nodes"] / job_results.HOUR_S,
+        **cost_metrics(by_node, use.costs),
     }
     capacity = np.array([state[f"{pods.resource}_capacity"] for state in states])
     return RunResult(
@@ -68,6 +78,7 @@ def measure(
         metrics={name: each if isinstance(each, int) else float(each) for name, each in metrics.items()},
         pods=columns,
         jobs=jobs,
+        nodes=by_node,
         tenants=job_results.tenant_columns(measured),
         timeline=_timeline(times_s, states, pods),
         shares=job_results.tenant_shares(jobs, pods, times_s, capacity),

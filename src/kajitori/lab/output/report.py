@@ -9,7 +9,7 @@ from pathlib import PurePath
 from kajitori.api.objects.gpus import GPU_MILLI, WHOLE
 from kajitori.api.objects.pods import amounts
 from kajitori.kit.version import VERSION
-from kajitori.lab.inputs.experiment import Experiment
+from kajitori.lab.inputs.experiment import REAL, Experiment
 from kajitori.lab.inputs.sweeps import described
 from kajitori.lab.output.figures import unknown_choices
 from kajitori.lab.output.plots import Figure
@@ -46,6 +46,15 @@ _DEFINITIONS = {
     "divides it by the run time, or by 10 s if that is more. Unfinished jobs are counted apart.",
     "Lost work": "The share of the allocated time that went into repeated work and restart costs.",
     "Fairness": "Jain's index over the groups in the fairness figure: 1 if all are served equally.",
+}
+
+
+_OF_SERVICES = {
+    "Late": "Requests that were served, but took longer than their service's SLO, as a share of all requests.",
+    "Failed": "Requests that found no endpoint, went to a lost node, or would have waited longer than the timeout.",
+    "Latency": "The response time of the requests that were served: waiting and CPU time, without the network.",
+    "Pod hours": "The time that the services' pods had a node, also while they were starting.",
+    "Scalings": "How often the number of replicas changed.",
 }
 
 
@@ -116,7 +125,9 @@ def report_html(
         lines = "\n".join(f"{name}: {_format_value(value)}" for name, value in experiment.given.items())
         note = "<p>In this run, these values replaced those of the file:</p>" if experiment.text else ""
         parts.append(f"{note}<pre>{escape(lines)}</pre>")
-    parts.append(f"<h2>Metrics</h2>{_definition_list(_DEFINITIONS)}")
+    has_jobs = len(experiment.services) < len(experiment.sources)
+    definitions = (_OF_SERVICES if experiment.services else {}) | (_DEFINITIONS if has_jobs else {})
+    parts.append(f"<h2>Metrics</h2>{_definition_list(definitions)}")
     return (
         '<!doctype html><html lang="en"><head><meta charset="utf-8">'
         '<meta name="viewport" content="width=device-width, initial-scale=1">'
@@ -157,7 +168,7 @@ def _setup(experiment: Experiment, runs: ByPolicy) -> dict[str, str]:
         "Policies": ", ".join(policy.name for policy in experiment.policies),
         "Seeds": ", ".join(map(str, experiment.seeds)),
         "Ties go to": ties,
-        "Simulator": f"Kajitori {VERSION}, {experiment.mode} mode, virtual time",
+        "Simulator": f"Kajitori {VERSION}, {experiment.mode} mode{'' if experiment.mode == REAL else ', virtual time'}",
         **{
             f"Input {number}": f"{name} (SHA-256 {digest})"
             for number, (name, digest) in enumerate(experiment.inputs.items(), 1)

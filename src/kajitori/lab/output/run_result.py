@@ -23,6 +23,10 @@ class RunResult:
     jobs: Columns = field(default_factory=dict)
     tenants: Columns = field(default_factory=dict)
     """The columns of its CSV files by pod, by job and by tenant."""
+    nodes: Columns = field(default_factory=dict)
+    services: Columns = field(default_factory=dict)
+    requests: Columns = field(default_factory=dict)
+    """Those by node, by service, and by time and service. The last two are empty without services."""
     shares: dict[str, Floats] = field(default_factory=dict)
     """The percentage of the main resource that each tenant holds at the times of `timeline`."""
     warnings: list[str] = field(default_factory=list)

@@ -3,9 +3,10 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kajitori.lab.inputs.experiment import Experiment
-from kajitori.lab.inputs.sweeps import label
+from kajitori.lab.inputs.experiment import REAL, Experiment
+from kajitori.lab.inputs.sweeps import described, label
 from kajitori.lab.output.differences import difference_table
+from kajitori.lab.output.model_error import HEADER, error_rows, ranking_text
 from kajitori.lab.output.tables import ByPolicy, Table, as_text, comparison, merged, shown_metrics
 
 Points = Sequence[tuple[Experiment, ByPolicy]]
@@ -20,7 +21,18 @@ class Summary(NamedTuple):
 
 
 def summaries(points: Points) -> list[Summary]:
-    """The comparison of the policies and, with several seeds, their differences from the baseline."""
+    """The comparison of the policies; with several seeds, their differences; in the real mode, the model's error."""
+    return [*_comparisons(points), *(summary for point in points for summary in _model_error(*point))]
+
+
+def _model_error(experiment: Experiment, runs: ByPolicy) -> list[Summary]:
+    if experiment.mode != REAL or not (rows := error_rows(runs)):
+        return []
+    at = f" with {described(experiment.parameters)}" if experiment.parameters else ""
+    return [Summary([HEADER, *rows], 2, f"The model against real containers{at}.{ranking_text(runs)}")]
+
+
+def _comparisons(points: Points) -> list[Summary]:
     first = points[0][0]
     chosen, keys = first.presentation.metrics, len(first.parameters) + 1
     labels = [{name: label(value) for name, value in point.parameters.items()} for point, _ in points]

@@ -35,11 +35,22 @@ _TITLES = {
     "preemptions": "preempted pods",
     "evictions": "evicted pods",
     "fairness": "fairness (Jain)",
+    **{f"latency_{kind}_ms": f"{kind} latency (ms)" for kind in ("mean", "p50", "p95", "p99")},
+    "cpu_requested_hours": "requested CPU hours",
+    "cpu_used_hours": "used CPU hours",
+    "memory_requested_gib_hours": "requested GiB hours",
+    "memory_used_gib_hours": "used GiB hours",
+    "energy_kwh": "energy (kWh)",
 }
 _USUAL = (
     *("fragmentation_percent", "nodes_used", "wait_mean_s", "wait_p95_s", "wait_p99_s", "makespan_s"),
     *("unscheduled", "preemptions", "evictions", "fairness"),
 )
+_OF_SERVICES = (
+    *("late_percent", "failed_percent", "latency_p50_ms", "latency_p99_ms"),
+    *("pod_hours", "cpu_requested_hours", "memory_exceeded_percent", "scalings"),
+)
+_SMALL_SHARES = ("late_percent", "failed_percent", "violations_percent")
 _LATEX = str.maketrans(
     {
         **{character: f"\\{character}" for character in "%_&#${}"},
@@ -113,6 +124,10 @@ def is_filling(runs: ByPolicy) -> bool:
     return not any(run.metrics["succeeded"] for each in runs.values() for run in each)
 
 
+def has_changing_nodes(runs: Iterable[RunResult]) -> bool:
+    return any(np.ptp(run.timeline["nodes"]) for run in runs)
+
+
 def values_of(runs: Sequence[RunResult], metric: str) -> list[float]:
     return list(filter(math.isfinite, (run.metrics.get(metric, math.nan) for run in runs)))
 
@@ -137,23 +152,30 @@ def shown_metrics(runs: ByPolicy, chosen: Sequence[str]) -> list[str]:
     """The chosen metrics that exist. If none is chosen, the usual ones, without those that are 0 in all runs."""
     if chosen:
         return [metric for metric in chosen if metric in metric_names(runs)]
+    every = [run for each in runs.values() for run in each]
+    has_services = any(run.services for run in every)
+    usual = [*(_OF_SERVICES if has_services else ()), *(["node_hours"] if has_changing_nodes(every) else [])]
+    usual += ["cost", "energy_kwh"]
+    if not has_services or not is_filling(runs):
+        usual += _job_metrics(runs, every)
+    usual = [metric for metric in usual if any(values_of(every, metric))]
+    return list(dict.fromkeys([*usual, *(name for run in every for name in run.own_metrics)]))
+
+
+def _job_metrics(runs: ByPolicy, every: Sequence[RunResult]) -> list[str]:
     resource = resource_label(runs)[0]
     usual = [*([f"{resource}_allocated_percent"] if is_saturated(runs) else []), f"{resource}_utilization_percent"]
     usual += _USUAL
-    every = [run for each in runs.values() for run in each]
     if not is_filling(runs):
         has_several_pods = any(run.metrics["pods"] > run.metrics["jobs"] for run in every)
         usual += ["job_wait_mean_s"] if has_several_pods else []
         usual += ["completion_mean_s", "bounded_slowdown_mean", "jobs_unfinished", "lost_work_percent"]
-    usual += ["deadlines", "deadlines_met"]
-    usual += ["node_hours"] if any(np.ptp(run.timeline["nodes"]) for run in every) else []
-    usual = [metric for metric in usual if any(values_of(every, metric))]
-    return [*usual, *dict.fromkeys(name for run in every for name in run.own_metrics)]
+    return [*usual, "deadlines", "deadlines_met"]
 
 
 def digits_for(metric: str, largest: float) -> int:
     if metric.endswith("_percent"):
-        return 2
+        return 3 if metric in _SMALL_SHARES else 2
     return 3 if metric == "fairness" or 0 < largest < 1 else 2 if largest < 10 else int(largest < 100)
 
 

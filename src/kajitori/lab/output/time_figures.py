@@ -16,7 +16,7 @@ from kajitori.lab.output.charts import Line
 from kajitori.lab.output.metrics import SAMPLES
 from kajitori.lab.output.plots import Figure, Plots, band
 from kajitori.lab.output.run_result import Floats, RunResult
-from kajitori.lab.output.tables import ByPolicy, is_filling, resource_label, values_of
+from kajitori.lab.output.tables import ByPolicy, has_changing_nodes, is_filling, resource_label, values_of
 
 TENANTS_MAX = 6
 _REQUESTS = "The requests of running pods, as a share of the capacity of all nodes."
@@ -43,6 +43,7 @@ class TimeFigures:
             "utilization-memory": ("memory_percent", "Memory utilization (%)", _REQUESTS),
             "fragmentation": ("fragmentation_percent", f"{self._label} fragmentation (%)", unusable),
             "nodes": ("nodes_used", "Nodes in use", "Nodes that run at least one pod."),
+            "nodes-present": ("nodes", "Nodes", "Nodes that exist, with the empty ones."),
             "pending": ("pending", "Pending pods", "The length of the scheduling queue."),
         }
         return {**{name: partial(self._timeline, *each) for name, each in timelines.items()}, "shares": self._shares}
@@ -50,6 +51,7 @@ class TimeFigures:
     def defaults(self) -> list[str]:
         used = [name for name in ("cpu", "memory") if any(values_of(self._every, f"{name}_utilization_percent"))]
         names = [*(f"utilization-{name}" for name in dict.fromkeys([self.resource, *used])), "fragmentation", "nodes"]
+        names += ["nodes-present"] if has_changing_nodes(self._every) else []
         names += ["pending"] if any(run.timeline["pending"].any() for run in self._every) else []
         return names + (["shares"] if any(len(run.shares) > 1 for run in self._every) else [])
 
@@ -61,7 +63,7 @@ class TimeFigures:
             x_axis = linear_axis(f"Arrived {self._label} demand (% of capacity)", 0, end, tight=True)
             size = 1
         else:
-            size, x_axis = self._time_axis()
+            size, x_axis = self.time_axis()
         xs = np.linspace(0, x_axis.high, SAMPLES)
 
         def course(run: RunResult) -> Floats:
@@ -73,11 +75,11 @@ class TimeFigures:
             name: band(self._plots.numbers[name], xs, list(map(course, each))) for name, each in self._runs.items()
         }
         title = f"{y_title.removesuffix(' (%)')} {'as demand arrives' if by_demand else 'over time'}"
-        yield self._figure(choice, title, caption, (x_axis, y_title), lines, [] if by_demand else self._outages(size))
+        yield self.figure(choice, title, caption, (x_axis, y_title), lines, [] if by_demand else self.outages(size))
 
     def _shares(self, choice: FigureChoice) -> Iterator[Figure]:
         """One figure for each policy, all with the same axes."""
-        size, x_axis = self._time_axis()
+        size, x_axis = self.time_axis()
         times_s, groups = np.linspace(0, self._end_s, SAMPLES), self._tenant_groups()
         by_policy = {
             policy: {
@@ -91,9 +93,9 @@ class TimeFigures:
         for policy, lines in by_policy.items() if groups else ():
             named = replace(choice, name=f"{choice.name}-{policy}")
             axes, title = (x_axis, f"{self._label} share (% of capacity)"), f"Shares of tenants with {policy}"
-            yield self._figure(named, title, caption, axes, lines, self._outages(size), highest)
+            yield self.figure(named, title, caption, axes, lines, self.outages(size), highest)
 
-    def _figure(
+    def figure(
         self,
         choice: FigureChoice,
         title: str,
@@ -109,11 +111,11 @@ class TimeFigures:
         figure = self._plots.lines(choice, title, caption, (axes[0], y_axis), lines, shaded=outages)
         return figure._replace(is_flat=not any(line.highs.any() for line in lines.values()))
 
-    def _time_axis(self) -> tuple[int, Axis]:
+    def time_axis(self) -> tuple[int, Axis]:
         size, unit = time_unit(self._end_s)
         return size, linear_axis(f"Time ({unit})", 0, self._end_s / size, tight=True)
 
-    def _outages(self, size: int) -> list[Range]:
+    def outages(self, size: int) -> list[Range]:
         """Overlapping failures are one period."""
         periods: list[Range] = []
         for begin, end in sorted((each.at_s, min(each.until_s, self._end_s)) for each in self._experiment.failures):
@@ -126,7 +128,7 @@ class TimeFigures:
     def _fills_up(self) -> bool:
         """If pods only arrive, time means nothing."""
         grows = all(demand[0] < demand[-1] for demand in map(self._demand, self._every))
-        return grows and is_filling(self._runs) and not self._experiment.failures
+        return grows and is_filling(self._runs) and not self._experiment.failures and not self._experiment.services
 
     def _demand(self, run: RunResult) -> Floats:
         """The requests that have arrived by each time of the timeline, in percent of the capacity."""

@@ -115,9 +115,10 @@ def _merged(rows: Floats) -> Floats:
     return np.vstack((served[served > 0], sums[:, served > 0] / served[served > 0]))
 
 
-def time_grid(load: Load) -> Floats:
-    """Times at which the distribution is evaluated for its percentiles."""
-    return np.geomspace(load.cost.mean_s / 10, 3 * load.timeout_s + 1000 * load.cost.mean_s, _GRID_POINTS)
+def time_grid(loads: Sequence[Load]) -> Floats:
+    """Times at which the distribution of these loads is evaluated for its percentiles."""
+    shortest_s = min(load.cost.mean_s for load in loads) / 10
+    return np.geomspace(shortest_s, max(3 * load.timeout_s + 1000 * load.cost.mean_s for load in loads), _GRID_POINTS)
 
 
 def percentiles_s(grid_s: Floats, slower: Floats, served: float, percents: Sequence[float]) -> list[float]:

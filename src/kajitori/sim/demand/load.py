@@ -53,6 +53,8 @@ class Load:
     """The bytes that each pod uses."""
 
     def next_change_s(self, now_s: float) -> float:
+        if now_s < self.start_s:
+            return self.start_s
         given = (self.requests, self.cpu, self.utilization, self.memory)
         changes_s = [series.next_change_s(now_s - self.start_s) for series in given if series]
         return self.start_s + min(changes_s, default=math.inf)

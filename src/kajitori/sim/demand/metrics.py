@@ -1,7 +1,7 @@
 """The custom and external metrics of the model, averaged over its window."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from kajitori.api.meta import ObjectKey
 from kajitori.api.selectors import LabelSelector
@@ -34,17 +34,17 @@ def external_metric(demand: Demand, namespace: str, name: str, selector: LabelSe
     return sum(values) if values else None
 
 
-def pod_metric(demand: Demand, name: str) -> Callable[[RunningPod], float | None]:
-    """A function for the metric of a pod. It returns None for an unknown metric, and for a pod without a load."""
+def pod_metric(demand: Demand, name: str, keys: Collection[ObjectKey]) -> Callable[[RunningPod], float | None]:
+    """A function for the metric of a pod, from these loads. It returns None for an unknown metric or without a load."""
     by_slot: dict[int, float] = {}
     recent = list(demand.recent())
     for interval in recent if name == RATE else ():
         share = (interval.until_s - max(interval.from_s, demand.time_s - WINDOW_S)) / WINDOW_S
-        for key, rate in interval.rates.items():
-            endpoints = interval.members[key].endpoints.tolist()
+        for key in filter(interval.rates.__contains__, keys):
+            rate, endpoints = interval.rates[key], interval.members[key].endpoints.tolist()
             for slot in endpoints:
                 by_slot[slot] = by_slot.get(slot, 0.0) + share * rate / len(endpoints)
-    for members in recent[-1].members.values() if name == BACKLOG and recent else ():
+    for members in filter(None, map(recent[-1].members.get, keys)) if name == BACKLOG and recent else ():
         waiting = recent[-1].backlog[members.serving] / members.load.cost.mean_s
         by_slot.update(zip(members.serving.tolist(), waiting.tolist(), strict=True))
 

@@ -25,8 +25,9 @@ WINDOW_S = 10.0
 DETECTION_S = 50.0
 """The pods of a lost node stay endpoints this long: the default of the node controller's grace period."""
 STEP_MIN_S, STEP_S = 1.0, 15.0
-_STEPS_MAX = 2000
-"""A longer time without an event is integrated in larger steps, so that a query after a quiet month is cheap."""
+_EXACT_S = 600.0
+"""If nobody records the steps, only this much time before a query is integrated in small ones. A query after a quiet
+month is then cheap."""
 _STALLED = 1e-6
 """The capacity of a container that gets no CPU, which keeps quotients finite."""
 
@@ -63,7 +64,7 @@ class Demand:
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now, self.time_s = now, now()
-        self.on_interval: Callable[[Interval], None] = lambda _: None
+        self.on_interval: Callable[[Interval], None] | None = None
         self.loads: dict[ObjectKey, Load] = {}
         self.pods: dict[str, RunningPod] = {}
         """By UID."""
@@ -73,7 +74,7 @@ class Demand:
         """External metrics that are set from outside, by namespace and name."""
         self._containers, self._selectors = Containers(), SelectorIndex[ObjectKey]()
         self._cores: list[float] = [0.0]
-        self._lost_s: dict[str, float] = {}
+        self.lost_s: dict[str, float] = {}
         """When each unreachable node was lost."""
         self._on_node: defaultdict[str, dict[str, RunningPod]] = defaultdict(dict)
         self._of_load: dict[ObjectKey, dict[str, tuple[RunningPod, int]]] = {}
@@ -86,14 +87,14 @@ class Demand:
 
     def put_node(self, name: str, cores: float, *, is_lost: bool = False) -> None:
         number = self._node_number(name)
-        if self._cores[number] == cores and is_lost == (name in self._lost_s):
+        if self._cores[number] == cores and is_lost == (name in self.lost_s):
             return
         self._begin_change()
         self._cores[number] = cores
         if is_lost:
-            self._lost_s.setdefault(name, self.time_s)
+            self.lost_s.setdefault(name, self.time_s)
         else:
-            self._lost_s.pop(name, None)
+            self.lost_s.pop(name, None)
         self._update_endpoints(name)
 
     def put_load(self, key: ObjectKey, load: Load | None) -> None:
@@ -149,8 +150,9 @@ class Demand:
     def pods_on(self, node: str) -> Collection[RunningPod]:
         return self._on_node[node].values()
 
-    def is_lost(self, node: str) -> bool:
-        return node in self._lost_s
+    def by_node(self, amounts: Floats) -> Floats:
+        """The sums of the containers' amounts, by the numbers of their nodes."""
+        return np.bincount(self._containers.node, amounts, len(self._cores)).astype(float)
 
     def usage(self) -> Usage:
         """A container that is younger than the window is averaged over its life."""
@@ -180,7 +182,7 @@ class Demand:
     def advance(self) -> None:
         now_s = self._now()
         while (left_s := now_s - self.time_s) > 0:
-            if left_s > _STEPS_MAX * STEP_S:
+            if left_s > _EXACT_S and not self.on_interval:
                 until_s = self.time_s + left_s / 2
             else:
                 until_s = min(now_s, self.time_s + STEP_S, max(self._next_change_s(), self.time_s + STEP_MIN_S))
@@ -188,14 +190,15 @@ class Demand:
             self.time_s, self._usage = until_s, None
             while self._recent[0].until_s <= until_s - WINDOW_S:
                 self._recent.popleft()
-            for node, lost_s in self._lost_s.items():
+            for node, lost_s in self.lost_s.items():
                 if interval.from_s < lost_s + DETECTION_S <= until_s:
                     self._update_endpoints(node)
-            self.on_interval(interval)
+            if self.on_interval:
+                self.on_interval(interval)
 
     def _next_change_s(self) -> float:
         changes_s = [load.next_change_s(self.time_s) for load in self.loads.values()]
-        changes_s += [lost_s + DETECTION_S for lost_s in self._lost_s.values() if lost_s + DETECTION_S > self.time_s]
+        changes_s += [lost_s + DETECTION_S for lost_s in self.lost_s.values() if lost_s + DETECTION_S > self.time_s]
         return min(changes_s, default=math.inf)
 
     def _step(self, until_s: float) -> Interval:
@@ -230,6 +233,8 @@ class Demand:
         offered, base = np.zeros(len(containers)), containers.base_cpu.copy()
         for key, members in self._current_layout().members.items():
             load = members.load
+            if self.time_s < load.start_s:
+                continue
             span_s = self.time_s - load.start_s, until_s - load.start_s
             if load.requests:
                 rates[key] = load.requests.mean(*span_s)
@@ -243,7 +248,7 @@ class Demand:
     def _memory(self, from_s: float, until_s: float) -> Floats:
         memory = self._containers.base_memory.copy()
         for members in self._current_layout().members.values():
-            if (load := members.load).memory:
+            if (load := members.load).memory and from_s >= load.start_s:
                 memory[members.serving] += load.memory.mean(from_s - load.start_s, until_s - load.start_s)
         return memory
 
@@ -251,7 +256,7 @@ class Demand:
         if self._layout is None:
             containers, cores = self._containers, np.array(self._cores)
             is_up = np.ones(len(cores))
-            is_up[[0, *map(self.node_numbers.__getitem__, self._lost_s)]] = 0
+            is_up[[0, *map(self.node_numbers.__getitem__, self.lost_s)]] = 0
             weights = np.maximum(np.bincount(containers.node, containers.weight, len(cores)), _STALLED)
             guaranteed = containers.weight * (cores / weights)[containers.node]
             residual_s, timeout_s = np.zeros(len(containers)), np.zeros(len(containers))
@@ -280,9 +285,7 @@ class Demand:
 
     def _is_endpoint(self, pod: RunningPod) -> bool:
         """A simulated node reports its own loss at once. A real control plane would not know yet."""
-        if is_deleting(pod.document):
-            return False
-        if (lost_s := self._lost_s.get(node_name(pod.document))) is not None:
+        if (lost_s := self.lost_s.get(node_name(pod.document))) is not None:
             return pod.is_endpoint and self.time_s < lost_s + DETECTION_S
         return is_ready(pod.document)
 
@@ -294,6 +297,8 @@ class Demand:
                 self._members.pop(key, None)
 
     def _join(self, key: ObjectKey, pod: RunningPod) -> None:
+        if is_deleting(pod.document):  # on a lost node it may stay for long, but it has left its Service
+            return
         number = serving_container(pod.document["spec"]["containers"], self.loads[key].port)
         self._of_load[key][uid_of(pod.document)] = pod, pod.slots[number]
         self._members.pop(key, None)

@@ -15,8 +15,11 @@ from kajitori.lab.inputs.values import FOREVER, PRIORITY_MAX, TIME_MAX_S, Values
 
 MOMENTS = ("arrival", "start", "end", "deadline")
 SPANS = ("duration", "estimate", "deadlineAfter")
+TIME = "time"
+COUNT, RATE, VALUE = LEVELS = ("count", "rate", "value")
+"""The fields of a series: its time, and its numbers."""
 TEXTS = ("name", "tenant", "gpuModel", "zone")
-UNITS = {**dict.fromkeys((*MOMENTS, *SPANS), 1.0), "cpu": 1000.0, "memory": 1.0, "gpus": 1000.0}
+UNITS = {**dict.fromkeys((*MOMENTS, *SPANS, TIME), 1.0), "cpu": 1000.0, "memory": 1.0, "gpus": 1000.0}
 """The default value of a plain 1: a second, a core or GPU in thousandths, and a byte."""
 COUNTS = {
     "priority": (-PRIORITY_MAX, PRIORITY_MAX),
@@ -65,7 +68,9 @@ class Field:
             return _name if self.name in ("name", "tenant") else _label_values
         if self.name in COUNTS:
             return lambda cell: _whole(cells.number(cell, decimal), *COUNTS[self.name])
-        if self.name in MOMENTS:
+        if self.name in LEVELS:
+            return lambda cell: self._bounded(cells.number(cell, decimal))
+        if self.name in (*MOMENTS, TIME):
             return lambda cell: self._moment_s(cell, decimal, dates)
         if self.name in SPANS:
             return lambda cell: self._span_s(cell, decimal)
@@ -93,10 +98,8 @@ class Field:
         )
         if found >= _EPOCHS[-1][0] and not self.is_unit_given:
             word, unit = next(epoch[1:] for epoch in _EPOCHS if found >= epoch[0])
-            raise Ambiguous(
-                f"is too large for seconds: for {word}, set `units: {{arrival: {unit}}}` and the unit of the "
-                "duration; for a date, set `dateFormat`"
-            )
+            units = f"{{time: {unit}}}`" if self.name == TIME else f"{{arrival: {unit}}}` and the unit of the duration"
+            raise Ambiguous(f"is too large for seconds: for {word}, set `units: {units}; for a date, set `dateFormat`")
         return self._bounded(found)
 
     def _amount(self, cell: str, decimal: str) -> float:

@@ -9,7 +9,7 @@ from kajitori.configuration.section import Section
 from kajitori.kit.encodings import codec_of
 from kajitori.lab.inputs import values
 from kajitori.lab.inputs.traces.dates import Dates
-from kajitori.lab.inputs.traces.fields import MOMENTS, SPANS, UNITS, Field
+from kajitori.lab.inputs.traces.fields import MOMENTS, SPANS, TIME, UNITS, Field
 from kajitori.lab.inputs.traces.files import read_trace
 from kajitori.lab.inputs.traces.formats import CSV, Format
 from kajitori.lab.inputs.traces.layout import BLANKS, Layout, read_table
@@ -114,7 +114,7 @@ def _units(section: Section) -> dict[str, float]:
     """The value of a plain 1 in each column."""
     found = {}
     for name, given in section.fields.items():
-        if name in (*MOMENTS, *SPANS):
+        if name in (*MOMENTS, *SPANS, TIME):
             found[name] = values.seconds(section, name, given)
         else:
             found[name] = values.cpu_milli(section, name, given) / (1000 if name == "memory" else 1)

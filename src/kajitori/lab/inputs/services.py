@@ -1,0 +1,183 @@
+"""Services in the workload, and the events that roll them out."""
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from kajitori.api.formats import label_errors
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.core import SERVICE
+from kajitori.api.meta import Object, ObjectKey
+from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.lab.demand import Request
+from kajitori.lab.inputs import values
+from kajitori.lab.inputs.arrivals import Workload, duration_text, generator, on_tick
+from kajitori.lab.inputs.objects import checked
+from kajitori.lab.inputs.patterns import FindFile, Pattern
+from kajitori.lab.inputs.pods import SPEC_FIELDS, WORKLOAD
+from kajitori.lab.inputs.values import field
+from kajitori.lab.services.service import CONTAINER, PORT, REPLICAS_MAX, Resources, Service
+from kajitori.sim.behaviour import READY_AFTER
+from kajitori.sim.demand.load import TIMEOUT_S, Cost, Load
+from kajitori.sim.demand.series import Floats, ReadLevel
+from kajitori.sim.groups import checked_labels
+
+RATE_MAX = 1e9
+SLO_S = 0.2
+_NONE = "none"
+_STRATEGY = ("maxSurge", "maxUnavailable")
+_FIELDS = (
+    *("service", "namespace", "start", "replicas", "requests", "cpuPerRequest", "slo", "timeout", "readyAfter"),
+    *("cpu", "cpuLimit", "memory", "memoryLimit", "cpuUsage", "memoryUsage", "labels", "spec", *_STRATEGY),
+)
+_COST_SAMPLES, _COST_QUANTILES = 200_000, 1000
+
+
+def _rate(section: Section, place: str, given: Any) -> float:
+    if type(given) not in (int, float) or not 0 <= given <= RATE_MAX:
+        raise section.error(place, f"{given!r}: must be a number of requests per second, such as 200 or 0.5")
+    return float(given)
+
+
+def _cores(section: Section, place: str, given: Any) -> float:
+    return values.cpu_milli(section, place, given) / 1000
+
+
+_PATTERNS: dict[str, ReadLevel] = {"requests": _rate, "cpuUsage": _cores, "memoryUsage": values.memory_bytes}
+
+
+class ServiceSource:
+    """`service` is the service without its series. Raises BadConfiguration."""
+
+    def __init__(self, entry: Section, find_file: FindFile, duration_s: float) -> None:
+        self.entry = entry.only(*_FIELDS)
+        key = ObjectKey(entry.text("namespace", "default"), entry.text("service", required=True))
+        if label_errors(key.namespace):
+            raise entry.error("namespace", f"{key.namespace!r}: use lowercase letters, digits and hyphens")
+        if duration_s == math.inf:
+            raise entry.error("service", "a service never ends: set the experiment's `duration`, such as 1d")
+        start_s = on_tick(field(entry, "start", values.seconds, 0.0))
+        if start_s >= duration_s:
+            raise entry.error("start", "is not before the end of the run: lower it, or raise `duration`")
+        self.patterns = {
+            name: Pattern(entry, name, read, find_file, duration_s - start_s)
+            for name, read in _PATTERNS.items()
+            if entry.has(name)
+        }
+        if not self.patterns:
+            raise entry.error("requests", "required: requests per second, such as 200, or else `cpuUsage`")
+        self.notes = [note for pattern in self.patterns.values() for note in pattern.notes]
+        cost, costs_s = _cost(entry)
+        timeout_s = _positive_s(entry, "timeout", TIMEOUT_S)
+        selector = {WORKLOAD: key.name}
+        load = Load(namespace=key.namespace, selector=selector, start_s=start_s, cost=cost, timeout_s=timeout_s)
+        resources, ready_s = _resources(entry), on_tick(field(entry, "readyAfter", values.seconds, 0.0))
+        service = Service(
+            key=key,
+            start_s=start_s,
+            replicas=field(entry, "replicas", values.whole_number(1, REPLICAS_MAX), 1),
+            resources=resources,
+            ready_s=ready_s,
+            slo_s=_positive_s(entry, "slo", SLO_S),
+            load=load,
+            costs_s=costs_s,
+            template=_template(entry, key.name, resources, ready_s),
+            strategy={name: entry.fields[name] for name in _STRATEGY if entry.has(name)},
+        )
+        checked(SERVICE, service.service(), lambda _, why: entry.error("service", why))
+        self.service = replace(
+            service, template=checked(DEPLOYMENT, service.deployment(), self._error)["spec"]["template"]
+        )
+
+    def _error(self, place: str, why: str) -> BadConfiguration:
+        return self.entry.error(next((name for name in _STRATEGY if name in place), "spec"), f"{place}: {why}")
+
+    def add_to(self, workload: Workload, seed: int) -> None:
+        service, size = self.service, self.service.resources
+        series = {name: pattern.series(seed, service.key.name, name) for name, pattern in self.patterns.items()}
+        load = replace(
+            service.load, requests=series.get("requests"), cpu=series.get("cpuUsage"), memory=series.get("memoryUsage")
+        )
+        workload.need_namespace(service.key.namespace)
+        workload.mix[Request(size.cpu_milli, size.memory_bytes)] += service.replicas
+        workload.services.append(replace(service, load=load))
+        workload.loads[service.key] = load
+        workload.has_usage = True
+
+
+def _positive_s(entry: Section, name: str, default: float) -> float:
+    found: float = field(entry, name, values.seconds, default)
+    if not found:
+        raise entry.error(name, "must be more than 0s")
+    return found
+
+
+def _cost(entry: Section) -> tuple[Cost, Floats]:
+    """The mean and variation of a request's CPU time, and equally likely values of it."""
+    spec = entry if entry.has("cpuPerRequest") else replace(entry, fields={"cpuPerRequest": {"exponential": "5ms"}})
+    given = spec.fields["cpuPerRequest"]
+    samples_s = np.sort(values.distribution(spec, "cpuPerRequest", values.seconds)(generator(0), _COST_SAMPLES))
+    if not isinstance(given, dict):
+        cost = Cost(float(samples_s[0]), 0.0)
+    elif list(given) == ["exponential"]:
+        cost = Cost(values.seconds(spec, "cpuPerRequest", given["exponential"]), 1.0)
+    else:
+        cost = Cost(float(samples_s.mean()), float(samples_s.std() / (samples_s.mean() or 1)))
+    if not 1e-6 <= cost.mean_s <= 3600:
+        raise entry.error("cpuPerRequest", "must be from 1us to 1h on average, such as 5ms or {exponential: 5ms}")
+    return cost, samples_s.reshape(_COST_QUANTILES, -1).mean(axis=1)
+
+
+def _resources(entry: Section) -> Resources:
+    """A limit is the request, unless the entry has another one."""
+    if not field(entry, "cpu", values.cpu_milli, 0):
+        raise entry.error("cpu", "required: the CPU request of a pod, such as 500m")
+    amounts = []
+    for name, read in (("cpu", values.cpu_milli), ("memory", values.memory_bytes)):
+        request, limit_name = field(entry, name, read, 0), f"{name}Limit"
+        limit = 0 if entry.fields.get(limit_name) == _NONE else field(entry, limit_name, read, request)
+        if 0 < limit < request:
+            raise entry.error(limit_name, f"must be at least `{name}`, or `{_NONE}`")
+        amounts += [request or limit, limit]
+    return Resources(*amounts)
+
+
+def _template(entry: Section, name: str, resources: Resources, ready_s: float) -> Object:
+    labels = {**checked_labels(entry, "labels", entry.section("labels").fields), WORKLOAD: name}
+    container = {
+        "name": CONTAINER,
+        "image": "lab",
+        "ports": [{"containerPort": PORT}],
+        "resources": resources.document(),
+    }
+    spec = entry.section("spec").only(*SPEC_FIELDS).document()
+    return {
+        "metadata": {"labels": labels, "annotations": {READY_AFTER: duration_text(ready_s)}},
+        "spec": spec | {"containers": [container], "automountServiceAccountToken": False},
+    }
+
+
+class Rollout(NamedTuple):
+    """A rolling update of the service with this name."""
+
+    at_s: float
+    service: str
+
+
+def read_rollouts(events: Iterable[Section], services: Sequence[ServiceSource], duration_s: float) -> list[Rollout]:
+    """Raises BadConfiguration."""
+    starts_s = {source.service.key.name: source.service.start_s for source in services}
+    rollouts = []
+    for event in events:
+        if (name := event.only("at", "rollout").text("rollout", required=True)) not in starts_s:
+            raise event.error(
+                "rollout", f"{name!r}: must be a service of the workload: {', '.join(starts_s) or 'none'}"
+            )
+        at_s = on_tick(field(event, "at", values.seconds, -1.0))
+        if not starts_s[name] <= at_s < duration_s:
+            raise event.error("at", "required: a time between the service's start and the end of the run, such as 10m")
+        rollouts.append(Rollout(at_s, name))
+    return rollouts

@@ -1,0 +1,91 @@
+"""The figures of services: load, replicas and latency over time, and cost against violations."""
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from functools import partial
+
+import numpy as np
+
+from kajitori.lab.inputs.experiment import Experiment
+from kajitori.lab.inputs.presentation import FigureChoice
+from kajitori.lab.output.axes import linear_axis
+from kajitori.lab.output.charts import Line
+from kajitori.lab.output.intervals import estimate
+from kajitori.lab.output.plots import Figure, Plots, band
+from kajitori.lab.output.run_result import Floats, RunResult
+from kajitori.lab.output.tables import ByPolicy, capitalized, title_of, values_of
+from kajitori.lab.output.time_figures import TimeFigures
+
+_VIOLATIONS = "violations_percent"
+_TIMELINES = {
+    "load": ("requests_per_second", "Requests per second", "The requests that were sent."),
+    "replicas": ("pods", "Pods", "The pods that have a node, with those that are starting."),
+    "latency": ("latency_p95_ms", "p95 latency (ms)", "The 95th percentile of the requests that were served."),
+    "violations": (_VIOLATIONS, "Late or failed (%)", "The share of the requests that missed the SLO."),
+    "cpu-used": ("cpu_used", "CPU used (cores)", "The CPU usage of the services' pods."),
+    "cpu-requested": ("cpu_requested", "CPU requested (cores)", "The CPU requests of the services' pods."),
+}
+_OF_THE_WORST = ("latency_p95_ms", _VIOLATIONS)
+
+
+class ServiceFigures:
+    def __init__(self, runs: ByPolicy, experiment: Experiment, over_time: TimeFigures) -> None:
+        self._runs, self._experiment, self._over_time = runs, experiment, over_time
+        self._plots, self._every = Plots(experiment), [run for each in runs.values() for run in each]
+
+    def builders(self) -> dict[str, Callable[[FigureChoice], Iterator[Figure]]]:
+        if not self._experiment.services:
+            return {}
+        timelines = {name: partial(self._timeline, *each) for name, each in _TIMELINES.items()}
+        return {**timelines, "tradeoff": self._tradeoff}
+
+    def defaults(self) -> list[str]:
+        has_requests = any(values_of(self._every, "requests"))
+        names = ["tradeoff", "load", "replicas", "latency", "violations"] if has_requests else ["cpu-used", "replicas"]
+        return [*names, "cpu-requested"] if self._is_resized() else names
+
+    def _is_resized(self) -> bool:
+        first = self._every[0].services["cpu_requested_hours"] / self._every[0].services["pod_hours"].clip(1e-9)
+        sizes = (run.services["cpu_requested_hours"] / run.services["pod_hours"].clip(1e-9) for run in self._every)
+        return not all(np.allclose(each, first) for each in sizes)
+
+    def _timeline(self, column: str, y_title: str, caption: str, choice: FigureChoice) -> Iterator[Figure]:
+        count = len(self._experiment.services)
+        size, x_axis = self._over_time.time_axis()
+        rows = self._every[0].requests
+        xs = (rows["time_s"] + rows["length_s"] / 2)[::count] / size
+
+        def course(run: RunResult) -> Floats:
+            by_service = np.nan_to_num(run.requests[column]).reshape(-1, count)
+            return np.asarray(by_service.max(axis=1) if column in _OF_THE_WORST else by_service.sum(axis=1))
+
+        lines = {
+            name: band(self._plots.numbers[name], xs, list(map(course, runs))) for name, runs in self._runs.items()
+        }
+        if count > 1:
+            caption += " Of the worst service." if column in _OF_THE_WORST else " All services together."
+        if column == "latency_p95_ms" and not choice.y_scale:
+            choice = replace(choice, y_scale="log")
+        title = f"{y_title.partition(' (')[0]} over time"
+        yield self._over_time.figure(choice, title, caption, (x_axis, y_title), lines, self._over_time.outages(size))
+
+    def _tradeoff(self, choice: FigureChoice) -> Iterator[Figure]:
+        cost = self._cost_metric()
+        lines = {}
+        for name, runs in self._runs.items():
+            if violations := values_of(runs, _VIOLATIONS):
+                mean, low, high = estimate(violations)
+                ends = np.nan_to_num([[np.mean(values_of(runs, cost))], [mean], [max(low, 0)], [high]], nan=mean)
+                lines[name] = Line(self._plots.numbers[name], *ends)
+        if not lines:
+            return
+        x_axis = linear_axis(capitalized(title_of(cost)), 0, 1.05 * max(line.xs[0] for line in lines.values()))
+        y_axis = linear_axis("Late or failed (%)", 0, 1.05 * max(0.01, *(line.highs[0] for line in lines.values())))
+        caption = "Lower and further left is better. Markers are means over seeds; bars are 95 % confidence intervals."
+        yield self._plots.lines(choice, "Cost against violations", caption, (x_axis, y_axis), lines, are_points=True)
+
+    def _cost_metric(self) -> str:
+        """The nodes' price if the policies differ in it, and otherwise what the pods take."""
+        if len({round(cost, 6) for cost in values_of(self._every, "cost")}) > 1:
+            return "cost"
+        return "cpu_requested_hours" if self._is_resized() else "pod_hours"

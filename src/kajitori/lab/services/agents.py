@@ -1,0 +1,94 @@
+"""Agents: policies that observe numbers and choose an action, so that they can be learned."""
+
+from collections.abc import Sequence
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from kajitori.lab.output.run_result import RunResult
+from kajitori.lab.plugins.usage import Usage
+from kajitori.lab.services.autoscaler import Autoscaler, Scale, ServiceState
+from kajitori.scheduler.framework import SCORE_MAX, Cluster, Score, Scores
+from kajitori.scheduler.model.node_table import Mask
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.sim.demand.series import Floats
+
+
+class ReplicaAgent(Autoscaler):
+    """An autoscaler for `environment`. To judge what was learned, define `act` and make the agent a policy."""
+
+    actions: Sequence[int] = (-2, -1, 0, 1, 2)
+    """The change of the replicas for each action."""
+    min_replicas = 1
+    """The fewest replicas that an action leads to."""
+    max_replicas = 50
+    """The most."""
+    violation_cost = 10.0
+    """The default reward is minus this times the share of late and failed requests, minus the share of `max_replicas`
+    that is in use."""
+
+    def observe(self, service: ServiceState) -> ArrayLike:
+        """The observation: the replicas, the ready pods and the pods that the load would keep busy, each as a share of
+        `max_replicas`; the load per replica as a share of its capacity; and the share of late and failed requests."""
+        busy, most = service.rate / service.capacity, self.max_replicas
+        violations = service.late + service.failed
+        return [service.replicas / most, service.ready / most, busy / most, busy / max(1, service.replicas), violations]
+
+    def reward(self, service: ServiceState) -> float:
+        """The reward for the time since the previous decision."""
+        return -self.violation_cost * (service.late + service.failed) - service.replicas / self.max_replicas
+
+    def apply(self, service: ServiceState, action: int) -> int | Scale | None:
+        """The decision that an action stands for."""
+        return min(max(service.replicas + self.actions[action], self.min_replicas), self.max_replicas)
+
+    def act(self, observation: Floats) -> int:
+        """The index of an action. Override it with what was learned."""
+        raise NotImplementedError("define the method act(self, observation)")
+
+    def final_reward(self, run: RunResult) -> float:
+        """A further reward at the end of an episode, from the run's results."""
+        return 0.0
+
+    def decide(self, service: ServiceState) -> int | Scale | None:
+        """Observe, act and apply."""
+        return self.apply(service, int(self.act(np.asarray(self.observe(service), np.float32))))
+
+
+class PlacementAgent(Score):
+    """A Score plugin for `environment`, whose action is the index of a node. If the pod does not fit there, it goes to
+    another node. To judge what was learned, define `act` and make the agent a policy."""
+
+    trackers = (Usage,)
+
+    def observe(self, pod: PodView, cluster: Cluster, feasible: Mask) -> ArrayLike:
+        """The observation has one row for each node: whether the pod fits; the CPU and the memory that would be
+        requested with the pod, as shares of the node; and the share of its CPU that is in use."""
+        nodes = cluster.nodes
+        cpu, memory = (np.maximum(nodes.allocatable_of(name), 1) for name in ("cpu", "memory"))
+        requested_cpu = (nodes.requested_of("cpu") + pod.requests.get("cpu", 0)) / cpu
+        requested_memory = (nodes.requested_of("memory") + pod.requests.get("memory", 0)) / memory
+        return np.column_stack((feasible, requested_cpu, requested_memory, cluster.tracker(Usage).cpu / cpu))
+
+    def reward(self, cluster: Cluster) -> float:
+        """The reward at the next decision: minus the share of the nodes that have a pod."""
+        return -float(np.mean([bool(pods) for pods in cluster.nodes.pods]))
+
+    def act(self, observation: Floats) -> int:
+        """The index of a node. Override it with what was learned."""
+        raise NotImplementedError("define the method act(self, observation)")
+
+    def final_reward(self, run: RunResult) -> float:
+        """A further reward at the end of an episode, from the run's results."""
+        return 0.0
+
+    def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores:
+        """Observe and act."""
+        return only_node(int(self.act(np.asarray(self.observe(pod, cluster, feasible), np.float32))), len(feasible))
+
+
+def only_node(row: int, rows: int) -> Scores:
+    """Scores that prefer one node. Raises ValueError."""
+    if not 0 <= row < rows:
+        raise ValueError(f"the action {row} is no node: return a number from 0 to {rows - 1}")
+    return np.where(np.arange(rows) == row, float(SCORE_MAX), 0.0)

@@ -1,0 +1,106 @@
+"""The interface of a user's own autoscaler."""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+
+import numpy as np
+
+from kajitori.lab.services.service import Resources, Service
+from kajitori.sim.demand.intervals import Totals
+from kajitori.sim.demand.latency import percentiles_s, time_grid
+
+
+class ServiceState:
+    """A service as an autoscaler sees it. Measurements are means over the time since its previous decision."""
+
+    def __init__(
+        self, service: Service, now_s: float, replicas: int, size: Resources, totals: Totals, rates: Sequence[float]
+    ) -> None:
+        self._load, self._totals = service.load, totals
+        self.name = service.key.name
+        """Its name in the experiment."""
+        self.now_s = now_s
+        """The seconds since the start of the run."""
+        self.period_s = totals.span_s
+        """The time since the previous decision."""
+        self.replicas = replicas
+        """The present number of pods, with those that are pending or starting."""
+        self.ready = totals.endpoints_s / totals.span_s
+        """The mean number of pods that got requests."""
+        self.rate = totals.requests / totals.span_s
+        """The requests per second."""
+        self.rates = rates
+        """The `rate` at every decision so far, with the present one last."""
+        self.backlog = totals.backlog
+        """The requests that have piled up in an overload."""
+        self.slo_s = service.slo_s
+        """The response time above which a request is late."""
+        self.cpu_milli = size.cpu_milli
+        """The CPU request of a pod."""
+        self.memory_bytes = size.memory_bytes
+        """The memory request of a pod."""
+        self.cpu_used_milli = 1000 * totals.cpu_used_s / totals.pods_s if totals.pods_s else 0.0
+        """The CPU usage of a running pod."""
+        self.memory_used_bytes = totals.memory_used_s / totals.pods_s if totals.pods_s else 0.0
+        """The memory that a running pod needs, even above its limit."""
+
+    @property
+    def capacity(self) -> float:
+        """The requests per second at which a pod uses exactly its CPU request."""
+        return self.cpu_milli / 1000 / self._load.cost.mean_s
+
+    @property
+    def utilization(self) -> float:
+        """The CPU usage as a share of the request: 0.5 for 50 %."""
+        return self.cpu_used_milli / self.cpu_milli
+
+    @property
+    def failed(self) -> float:
+        """The share of the requests that failed."""
+        return self._totals.failed / self._totals.requests if self._totals.requests else 0.0
+
+    @cached_property
+    def late(self) -> float:
+        """The share of the requests that were served, but took longer than `slo_s`."""
+        totals = self._totals
+        return float(totals.slower_than(np.array([self.slo_s]))[0]) / totals.requests if totals.requests else 0.0
+
+    @property
+    def latency_s(self) -> float:
+        """The mean response time; 0 if no request was served."""
+        return _or_zero(self._totals.latency_mean_s)
+
+    def percentile_s(self, percent: float) -> float:
+        """A percentile of the response time, such as 95; 0 if no request was served."""
+        if not 0 < percent < 100:
+            raise ValueError(f"percentile_s() got {percent!r}: pass a number between 0 and 100, such as 95")
+        grid_s = time_grid([self._load])
+        return _or_zero(percentiles_s(grid_s, self._totals.slower_than(grid_s), self._totals.served, [percent])[0])
+
+
+def _or_zero(value: float) -> float:
+    return 0.0 if math.isnan(value) else value
+
+
+@dataclass(frozen=True, kw_only=True)
+class Scale:
+    """An autoscaler's decision. What is None stays as it is."""
+
+    replicas: int | None = None
+    """The number of pods."""
+    cpu_milli: float | None = None
+    """The CPU request of each pod. Pods are resized in place, and the limit keeps its ratio to the request."""
+    memory_bytes: float | None = None
+    """The same for memory."""
+    metrics: Mapping[str, float] = field(default_factory=dict)
+    """External metrics by name, for the HorizontalPodAutoscalers of the service's namespace."""
+
+
+class Autoscaler:
+    """The base of autoscalers. A new instance is made for each run and service."""
+
+    def decide(self, service: ServiceState) -> int | Scale | None:
+        """Return the number of replicas, a `Scale`, or None for no change. Called once per period. Override it."""
+        raise NotImplementedError("define the method decide(self, service)")

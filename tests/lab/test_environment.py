@@ -1,0 +1,94 @@
+"""An experiment as a Gymnasium environment."""
+
+import gc
+import threading
+
+import pytest
+from gymnasium.error import ResetNeeded
+from gymnasium.utils.env_checker import check_env
+
+from kajitori import lab
+from kajitori.lab.errors import RunFailed
+from tests.support.lab import simulated, with_service
+
+SERVICE = with_service(requests={"sine": {"min": 50, "max": 600, "period": "10m"}, "noise": 0.2}, readyAfter="20s")
+JOBS = {
+    "nodes": [{"count": 3, "cpu": 8}],
+    "workload": [{"count": 30, "every": {"exponential": "10s"}, "duration": "1m", "cpu": {"choice": [1, 2, 4]}}],
+}
+
+
+class Threshold(lab.ReplicaAgent):
+    def act(self, observation):
+        return 4 if observation[3] > 0.7 else 1 if observation[3] < 0.4 else 2
+
+
+class Fullest(lab.PlacementAgent):
+    def act(self, observation):
+        return (observation[:, 0] * observation[:, 1]).argmax()
+
+
+def episode(env, agent, seed):
+    """The rewards, and the last step's other results."""
+    observation, _ = env.reset(seed=seed)
+    rewards, is_over = [], False
+    while not is_over:
+        observation, reward, terminated, truncated, info = env.step(agent.act(observation))
+        rewards.append(reward)
+        is_over = terminated or truncated
+    return rewards, truncated, info["metrics"]
+
+
+@pytest.mark.parametrize("experiment", [SERVICE, JOBS], ids=["replicas", "placement"])
+def test_it_passes_the_checks_of_gymnasium(experiment):
+    with lab.environment(experiment) as env:
+        check_env(env, skip_render_check=True)
+
+
+@pytest.mark.parametrize(
+    ("experiment", "agent", "mode"),
+    [(SERVICE, Threshold(), "fast"), (JOBS, Fullest(), "fast"), (SERVICE | {"duration": "1m"}, Threshold(), "full")],
+)
+def test_a_seed_repeats_an_episode_and_a_run_of_the_agent_equals_it(experiment, agent, mode):
+    with lab.environment(experiment, agent, mode=mode) as env:
+        first, other, again = (episode(env, agent, seed) for seed in (7, 8, 7))
+    assert first[0] == again[0] != other[0]
+    assert first[1] == ("duration" in experiment)
+    assert first[2] == pytest.approx(simulated(experiment, policies=[agent], seeds=7, mode=mode).metrics, nan_ok=True)
+
+
+def test_an_episode_has_one_step_for_each_period():
+    with lab.environment(SERVICE, every="1m") as env:
+        assert len(episode(env, Threshold(), 1)[0]) == 9
+        with pytest.raises(ResetNeeded):
+            env.step(0)
+
+
+def test_a_pod_goes_to_another_node_if_it_does_not_fit():
+    with lab.environment(JOBS) as env:
+        env.reset(seed=1)
+        while env.action_masks()[0]:
+            env.step(0)
+        assert env.step(0)[0][:, 1].max() <= 1.5
+        with pytest.raises(ValueError, match="from 0 to 2"):
+            env.step(3)
+
+
+def test_an_error_of_the_agent_reaches_the_caller():
+    class Broken(lab.ReplicaAgent):
+        def apply(self, service, action):
+            return 1 / 0
+
+    with lab.environment(SERVICE, Broken()) as env:
+        env.reset()
+        with pytest.raises(RunFailed, match="ZeroDivisionError"):
+            env.step(0)
+
+
+def test_no_thread_outlives_its_environment():
+    env = lab.environment(SERVICE)
+    for _ in range(3):
+        env.reset()
+    del env
+    gc.collect()
+    assert "episode" not in [thread.name for thread in threading.enumerate()]

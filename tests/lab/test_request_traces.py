@@ -1,0 +1,106 @@
+"""Traces of requests give the same rates however they were saved, or a message."""
+
+import gzip
+import re
+
+import pytest
+
+from kajitori import lab
+from tests.support.lab import with_service
+
+COUNTS = {"time": "minute", "count": "hits"}
+LOG = "minute,hits\n1998-06-30 00:00:00,60\n1998-06-30 00:01:00,120\n1998-06-30 00:03:00,1200\n"
+
+
+def loaded(tmp_path, content, field="requests", **options):
+    (tmp_path / "trace").write_bytes(content if isinstance(content, bytes) else content.encode())
+    return lab.load(with_service(duration="5m", **{field: {"trace": str(tmp_path / "trace"), **options}}))
+
+
+def rates(experiment, seed=1):
+    """Those of the first five minutes."""
+    series = experiment.workload_of(seed).services[0].load.requests
+    return [round(series.mean(60 * minute, 60 * minute + 60), 6) for minute in range(5)]
+
+
+@pytest.mark.parametrize(
+    ("content", "options"),
+    [
+        (LOG, {"columns": COUNTS}),
+        (gzip.compress(LOG.encode()), {"columns": COUNTS}),
+        (LOG.replace(",", "\t").encode("utf-16"), {"columns": COUNTS}),
+        (
+            "\ufeffMinute;Hits\r\n30.06.1998 0:03;1.200,0\r\n30.06.1998 0:00;60\r\n30.06.1998 0:01;120",
+            {"columns": COUNTS},
+        ),
+        (
+            '分,件数\n1998/6/30 0:00,60\n1998/6/30 0:01,120\n1998/6/30 0:03,"1,200"\n'.encode("cp932"),
+            {"columns": {"time": "分", "count": "件数"}, "encoding": "Shift_JIS", "decimal": "."},
+        ),
+        ("minute,hits\n0,60\n1,100\n1,20\n3,1200\n", {"columns": COUNTS, "units": {"time": "1m"}}),
+        ("t,rps\n0.2,1\n60.9,2\n120.1,0\n179.8,20\n", {"columns": {"time": "t", "rate": "rps"}}),
+        ("1\n2\n0\n20\n", {"columns": {"rate": 1}, "every": "1m"}),
+        ("hits\n60\n120\n0\n1200\n", {"columns": {"count": "hits"}, "every": "1m"}),
+        ("app,1,2,3,4,sum\na,60,20,0,0,80\nb,0,100,0,1200,1300\n", {"columns": {"count": "1..4"}, "every": "1m"}),
+        (
+            "app;00:00;00:01;00:02;00:03\na;1;2;;20\nb;9;9;9;9\n",
+            {"columns": {"rate": "00:00..00:03"}, "every": "1m", "where": {"app": "a"}, "empty": {"rate": 0}},
+        ),
+        ("at\n" + "0\n" * 60 + "61.5\n" * 120 + "200\n" * 1200, {"columns": {"time": "at"}}),
+    ],
+    ids=range(12),
+)
+def test_a_trace_reads_the_same_however_it_was_saved(tmp_path, content, options):
+    assert rates(loaded(tmp_path, content, **options)) == [1, 2, 0, 20, 0]
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({"missing": "previous"}, [1, 2, 2, 20, 0]),
+        ({"repeat": True, "skip": "3m"}, [20, 1, 2, 0, 20]),
+        ({"skip": "90s"}, [1, 10, 10, 0, 0]),
+        ({"speed": 2}, [1.5, 10, 0, 0, 0]),
+        ({"scale": 0.5}, [0.5, 1, 0, 10, 0]),
+        ({"peak": 100}, [5, 10, 0, 100, 0]),
+    ],
+)
+def test_options_change_the_series(tmp_path, options, expected):
+    assert rates(loaded(tmp_path, LOG, columns=COUNTS, **options)) == expected
+
+
+def test_each_seed_can_start_elsewhere(tmp_path):
+    experiment = loaded(tmp_path, LOG, columns=COUNTS, skip={"choice": ["0s", "1m"]})
+    assert {rates(experiment, seed)[0] for seed in range(10)} == {1, 2}
+
+
+def test_missing_rows_and_an_early_end_are_noted(tmp_path):
+    missing, end = loaded(tmp_path, LOG, columns=COUNTS).notes
+    assert "1 of 4 periods have no row, and count as 0" in missing and "end after 240 s" in end
+
+
+def test_usage_keeps_its_previous_value_in_a_gap(tmp_path):
+    experiment = loaded(tmp_path, "t,cpu\n0,0.25\n60,0.5\n180,1\n", "cpuUsage", columns={"time": "t", "value": "cpu"})
+    assert experiment.workload_of(1).services[0].load.cpu.at(150) == 0.5
+
+
+@pytest.mark.parametrize(
+    ("content", "options", "message"),
+    [
+        (LOG, {}, "name one column as `count` (requests per row) or as `rate`"),
+        (LOG, {"columns": {"count": "hits"}}, "every: required without a `time` column"),
+        (LOG, {"columns": {"time": "minute", "count": "requests"}}, "the header has no column requests"),
+        (LOG, {"columns": COUNTS, "skip": "1h"}, "less than the trace's length, 240s"),
+        (LOG.replace("120\n", "-1\n"), {"columns": COUNTS}, "trace:3: column 2 (hits): '-1': must not be negative"),
+        (LOG.replace("120\n", "\n"), {"columns": COUNTS}, "trace:3: column 2 (hits): '': is empty"),
+        (LOG.replace("03:00", "02:30"), {"columns": COUNTS}, "trace:4: column 1 (minute)"),
+        ("minute,hits\n0,5\n", {"columns": COUNTS}, "do not show how long a row lasts"),
+        ("minute,hits\n01/02/2024 10:00,5\n01/02/2024 10:01,5\n", {"columns": COUNTS}, "the day or the month"),
+        ("minute,hits\n1700000000000,5\n1700000060000,5\n", {"columns": COUNTS}, "`units: {time: 1ms}`"),
+        ("minute,hits\n0,5\n1,5\n2,5\n", {"columns": COUNTS}, "seconds or minutes"),
+        ("t,r\n0,5\n0,6\n60,1\n", {"columns": {"time": "t", "rate": "r"}}, "an earlier row has this time"),
+    ],
+)
+def test_an_ambiguous_or_wrong_trace_is_rejected(tmp_path, content, options, message):
+    with pytest.raises(lab.BadConfiguration, match=re.escape(message)):
+        loaded(tmp_path, content, **options)
