@@ -2,11 +2,14 @@
 
 import asyncio
 import ssl
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
 
 from kajitori.client.proxies import Proxy, proxy_from_environment
+from tests.support.handshakes import connect
+from tools.harness.certificate_forms import ca, signed_by
 
 pytestmark = pytest.mark.anyio
 
@@ -57,10 +60,9 @@ async def test_any_other_response_is_an_error(read, response, error):
 
 @pytest.mark.parametrize("is_insecure", [False, True])
 def test_a_proxys_certificate_is_verified_unless_the_kubeconfig_skips_verification(is_insecure):
-    context = replace(Proxy.parse("https://proxy.test"), is_insecure=is_insecure)._tls()
-    assert (context.check_hostname, context.verify_mode) == (
-        (False, ssl.CERT_NONE) if is_insecure else (True, ssl.CERT_REQUIRED)
-    )
+    context = replace(Proxy.parse("https://proxy.test"), is_insecure=is_insecure).tls()
+    with nullcontext() if is_insecure else pytest.raises(ssl.SSLCertVerificationError, match="unknown authority"):
+        connect(context, signed_by(ca()).server_context())
 
 
 @pytest.mark.parametrize(("server", "expected"), [("10.1.9.9", ""), ("10.2.0.1", "http://proxy.test")])

@@ -13,6 +13,8 @@ from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig, write_kubeconfig
 from kajitori.client.renewed_tls import CHECK_INTERVAL_S, RenewedAddress
 from kajitori.kit.clock import VirtualClock
+from tests.support.handshakes import connect
+from tools.harness.certificate_forms import ca, signed_by
 
 POD_A = orjson.dumps({"metadata": {"name": "a", "namespace": "web"}})
 RESPONSE = f"HTTP/1.1 200 OK\r\nContent-Length: {len(POD_A)}\r\n\r\n".encode() + POD_A
@@ -78,18 +80,20 @@ def test_renewed_certificates_apply_to_the_next_connection(tmp_path: Path, make_
 
 @pytest.mark.parametrize("has_certificate", [True, False])
 def test_after_a_rotation_only_the_new_ca_is_trusted(tmp_path: Path, make_ca, has_certificate) -> None:
-    def rotate() -> bytes:
-        ca = make_ca()
-        certificate, key = ca.issue("client")
+    def rotate() -> ssl.SSLContext:
+        server = signed_by(ca())
+        certificate, key = make_ca().issue("client")
         credentials = {"client_certificate": certificate, "client_key": key} if has_certificate else {"token": "secret"}
         write_kubeconfig(
-            kubeconfig, ClusterAccess(server="https://127.0.0.1:1", certificate_authority=ca.certificate, **credentials)
+            kubeconfig, ClusterAccess(server="https://127.0.0.1:1", certificate_authority=server.bundle, **credentials)
         )
-        return ssl.PEM_cert_to_DER_cert(ca.certificate.decode())
+        return server.server_context()
 
     kubeconfig, clock = tmp_path / "kubeconfig", VirtualClock()
-    rotate()
+    old_server = rotate()
     address = RenewedAddress(Address("127.0.0.1", 1, None), read_kubeconfig(kubeconfig), clock)
-    new_ca = rotate()
+    new_server = rotate()
     asyncio.run(clock.advance(CHECK_INTERVAL_S))
-    assert address.current().tls.get_ca_certs(binary_form=True) == [new_ca]
+    connect(address.current().tls, new_server)
+    with pytest.raises(ssl.SSLCertVerificationError):
+        connect(address.current().tls, old_server)

@@ -1,99 +1,142 @@
-"""Servers outside the cluster are verified as Go's clients verify them, under every version of Python."""
+"""Servers are verified as Go's clients verify them, and nothing is sent to one that is rejected."""
 
-import datetime
+import asyncio
+import re
+import socket
 import ssl
+from datetime import UTC, datetime
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.x509.oid import NameOID
+from cryptography.hazmat.primitives.serialization import Encoding
 
+from kajitori.client import trusted_cas
+from kajitori.client.server_certificates import context as verifying
+from kajitori.client.server_certificates.certificate import Untrusted
+from kajitori.client.server_certificates.chain import SIGNATURES_MAX, Pool, verify_server
 from kajitori.client.trusted_cas import trusting
+from kajitori.kit.system import event_loop
+from tests.support.handshakes import connect
+from tools.harness.awkward_peers import Peer
+from tools.harness.certificate_forms import FORMS, HOST, Setup, ca, server, signed_by
 
-START, END = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2020, 2100))
-PEM = serialization.Encoding.PEM
+pytestmark = pytest.mark.filterwarnings("ignore:Parsed a .*serial number")
 
 
-def plain(name, issuer=None, *, ca=False):
-    """A certificate and its key with hardly an extension, as people make them by hand; signed by `issuer`, or by
-    itself."""
-    key = ec.generate_private_key(ec.SECP256R1())
-    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
-    signer, signing_key = issuer if issuer else (None, key)
-    builder = x509.CertificateBuilder().subject_name(subject).issuer_name(signer.subject if signer else subject)
-    builder = builder.public_key(key.public_key()).serial_number(x509.random_serial_number())
-    builder = builder.not_valid_before(START).not_valid_after(END)
-    if ca:
-        builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=False)
+@pytest.mark.parametrize("form", FORMS, ids=lambda form: form.name)
+def test_a_certificate_gets_the_verdict_of_kube_apiserver(form):
+    setup = form.make()
+    if form.rejection:
+        with pytest.raises(Untrusted, match=f"^x509: .*{re.escape(form.rejection)}"):
+            connect(trusting(setup.bundle), setup.server_context(), setup.host)
     else:
-        builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
-    return builder.sign(signing_key, hashes.SHA256()), key
+        connect(trusting(setup.bundle), setup.server_context(), setup.host)
 
 
-def pem(pair):
-    return pair[0].public_bytes(PEM)
+@pytest.mark.parametrize("step", ["write", "read"])
+def test_a_stream_is_verified_even_if_its_user_skips_the_handshake(step):
+    with pytest.raises(Untrusted):
+        connect(trusting(ca().pem), signed_by(ca()).server_context(), step=step)
 
 
-def shake(client, folder, *shown):
-    """Make both sides of a handshake in memory. Raises ssl.SSLError."""
-    path = folder / "server.pem"
-    key = shown[0][1].private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
-    path.write_bytes(b"".join((*map(pem, shown), key)))
-    server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    server.load_cert_chain(path)
-    there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
-    sides = [
-        client.wrap_bio(back, there, server_hostname="hook.team.svc"),
-        server.wrap_bio(there, back, server_side=True),
-    ]
-    while sides:
-        for side in tuple(sides):
-            try:
-                side.do_handshake()
-            except ssl.SSLWantReadError:
-                continue
-            sides.remove(side)
+def test_a_connection_without_a_name_is_rejected():
+    setup = signed_by(ca())
+    with pytest.raises(Untrusted, match="no name"):
+        connect(trusting(setup.bundle), setup.server_context(), host=None)
 
 
-@pytest.fixture(autouse=True)
-def defaults_of_python_3_13(monkeypatch):
-    usual = ssl.create_default_context
-
-    def strict(*args, **more):
-        context = usual(*args, **more)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", strict)
+def test_a_socket_cannot_skip_the_handshake():
+    with socket.socket() as plain, pytest.raises(ValueError, match="do_handshake_on_connect"):
+        trusting(ca().pem).wrap_socket(plain, server_hostname=HOST, do_handshake_on_connect=False)
 
 
-def test_certificate_needs_only_names_and_an_issuer(tmp_path):
-    ca = plain("authority", ca=True)
-    shake(trusting(pem(ca)), tmp_path, plain("hook.team.svc", ca))
-    by_itself = plain("hook.team.svc")
-    shake(trusting(pem(by_itself)), tmp_path, by_itself)
+def test_a_resumed_session_does_not_bypass_the_check():
+    setup = signed_by(ca())
+    client, far = trusting(setup.bundle), setup.server_context()
+    far.maximum_version = ssl.TLSVersion.TLSv1_2
+    session = connect(client, far).session
+    with pytest.raises(Untrusted):
+        connect(client, far, "other", session)
 
 
-def test_intermediate_ca_can_be_a_trust_anchor(tmp_path):
-    between = plain("between", plain("authority", ca=True), ca=True)
-    shake(trusting(pem(between)), tmp_path, plain("hook.team.svc", between), between)
+def send_blocking(context, port):
+    with context.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname=HOST) as connection:
+        connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        connection.recv(1)
 
 
-def test_bundle_may_have_non_ascii_names(tmp_path):
-    ca = plain("authority", ca=True)
-    shake(trusting("Főtanúsítvány\n".encode() + pem(ca)), tmp_path, plain("hook.team.svc", ca))
+async def send(context, port):
+    reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=context, server_hostname=HOST)
+    writer.write(b"GET / HTTP/1.0\r\n\r\n")
+    await reader.read(1)
+    writer.close()
 
 
-def test_untrusted_certificates_are_rejected(tmp_path):
-    ca, namesake = (plain("authority", ca=True) for _ in range(2))
-    with pytest.raises(ssl.SSLCertVerificationError, match="verify failed"):
-        shake(trusting(pem(ca)), tmp_path, plain("hook.team.svc", namesake))
-    with pytest.raises(ssl.SSLCertVerificationError, match=r"not valid for 'hook\.team\.svc'"):
-        shake(trusting(pem(ca)), tmp_path, plain("other", ca))
+CLIENTS = {
+    "socket": send_blocking,
+    "asyncio": lambda *to: asyncio.run(send(*to)),
+    "uvloop": lambda *to: event_loop.run(send(*to)),
+}
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_a_request_is_sent_only_after_the_certificate_was_accepted(client, monkeypatch):
+    setup = signed_by(ca())
+    with Peer(lambda _: {}, setup) as peer:
+        with pytest.raises(Untrusted):
+            CLIENTS[client](trusting(ca().pem), peer.port)
+        with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):
+            patch.setattr(verifying, "verify_server", lambda *_, **__: 1 / 0)
+            CLIENTS[client](trusting(setup.bundle), peer.port)
+        assert peer.requests == []
+        CLIENTS[client](trusting(setup.bundle), peer.port)
+        assert len(peer.requests) == 1
 
 
 @pytest.mark.parametrize("bundle", [b"no certificate", "Főtanúsítvány".encode(), b"\xff\xfe"])
-def test_empty_bundle_does_not_fall_back_to_system_cas(bundle):
-    with pytest.raises((ValueError, ssl.SSLError)):
+def test_a_bundle_without_certificates_does_not_fall_back_to_the_hosts_cas(bundle):
+    with pytest.raises(ValueError, match="unable to load root certificates"):
         trusting(bundle)
+
+
+@pytest.mark.parametrize(("variable", "path"), [("SSL_CERT_FILE", "1234abcd.0"), ("SSL_CERT_DIR", ".")])
+def test_the_hosts_cas_count_only_without_a_bundle(tmp_path, monkeypatch, variable, path):
+    setup = signed_by(ca())
+    (tmp_path / "1234abcd.0").write_bytes(setup.bundle)
+    monkeypatch.setenv(variable, str(tmp_path / path))
+    connect(trusting(b""), setup.server_context())
+    connect(trusting(ca().pem, with_host_cas=True), setup.server_context())
+    with pytest.raises(Untrusted):
+        connect(trusting(ca().pem), setup.server_context())
+
+
+def test_an_upgraded_cluster_accepts_a_common_name_with_one_warning_and_nothing_else(monkeypatch, caplog):
+    monkeypatch.setattr(trusted_cas, "_accepts_common_name", False)  # restores it afterwards
+    trusted_cas.accept_common_names()
+    root = ca()
+    for hosts in ([], ["192.0.2.1"]):
+        legacy = signed_by(root, name=HOST, hosts=hosts).server_context()
+        caplog.clear()
+        connect(trusting(root.pem), legacy)
+        connect(trusting(root.pem), legacy)
+        (warning,) = caplog.messages
+        assert f"subjectAltName=DNS:{HOST}" in warning
+    for rejected in (
+        signed_by(root, name="other", hosts=[]),
+        signed_by(root, name=HOST, hosts=["other"]),
+        Setup(root.pem, [server(ca(), name=HOST, hosts=[])]),
+    ):
+        with pytest.raises(Untrusted):
+            connect(trusting(root.pem), rejected.server_context())
+
+
+def test_a_server_cannot_make_the_client_check_signatures_without_end(monkeypatch):
+    first = ca(name="loop")
+    chain = [server(first), *(ca(name="loop", key=first.key) for _ in range(30))]
+    checked = []
+    monkeypatch.setattr(
+        "kajitori.client.server_certificates.chain._check_signature", lambda *pair: checked.append(pair)
+    )
+    sent = [each.certificate.public_bytes(Encoding.DER) for each in chain]
+    with pytest.raises(Untrusted):
+        verify_server(sent, HOST, Pool([ca().certificate]), datetime.now(UTC))
+    assert len(checked) == SIGNATURES_MAX

@@ -1,14 +1,14 @@
 """The credentials of a client: a token, a name and a password, or a certificate; and the user it impersonates."""
 
-import base64
 import ssl
 from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import quote
 
+from kajitori.client.basic_auth import basic_authorization
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.client.trusted_cas import trusting
+from kajitori.client.trusted_cas import trusting, trusting_any_server
 from kajitori.kit.clock import Clock
 from kajitori.kit.files import private_copy
 
@@ -24,8 +24,7 @@ class Authorization:
         self._file = Path(access.token_file) if access.token_file else None
         self._clock = clock
         self._read_at_s = -TOKEN_FILE_AGE_S_MAX
-        named = f"{access.username}:{access.password}".encode() if access.username or access.password else b""
-        self._basic = f"Basic {base64.b64encode(named).decode()}" if named else ""
+        self._basic = basic_authorization(access.username, access.password)
 
     def current(self) -> str:
         """Empty when there is neither a token nor a name. Raises Disconnected."""
@@ -72,11 +71,8 @@ def show_certificate(context: ssl.SSLContext, access: ClusterAccess) -> None:
 
 def tls_context(access: ClusterAccess) -> ssl.SSLContext:
     """Trust the cluster's CA (the system's when none is given) and show the client certificate, if any."""
-    context = trusting(access.certificate_authority)
+    context = trusting_any_server() if access.insecure_skip_tls_verify else trusting(access.certificate_authority)
     context.set_alpn_protocols(["http/1.1"])
-    if access.insecure_skip_tls_verify:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
     if access.client_certificate:
         show_certificate(context, access)
     return context

@@ -1,7 +1,6 @@
 """Chooses the proxy for a server by Go's rules (`httpproxy`), and opens tunnels through it."""
 
 import asyncio
-import base64
 import re
 import socket
 import ssl
@@ -12,7 +11,8 @@ from ipaddress import ip_address, ip_network
 from typing import Any, Self, cast
 from urllib.parse import unquote, urlsplit
 
-from kajitori.client.trusted_cas import trusting
+from kajitori.client.basic_auth import basic_authorization
+from kajitori.client.trusted_cas import trusting, trusting_any_server
 from kajitori.kit.addresses import with_port
 
 PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
@@ -43,16 +43,29 @@ class Proxy:
                 return cls(url.scheme, url.hostname, port, unquote(url.username or ""), unquote(url.password or ""))
         raise ValueError("the proxy's URL is invalid: write http://, https:// or socks5://, and HOST:PORT")
 
+    @property
+    def is_socks(self) -> bool:
+        return self.scheme.startswith("socks")
+
+    @property
+    def authorization(self) -> str:
+        return basic_authorization(self.username, self.password)
+
+    def tls(self) -> ssl.SSLContext | None:
+        """The context for connecting to an `https` proxy. kubectl trusts the cluster's CA for the proxy too."""
+        if self.scheme != "https":
+            return None
+        return trusting_any_server() if self.is_insecure else trusting(self.cas, with_host_cas=True)
+
     async def open_tunnel(self, host: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         from python_socks.async_.asyncio.v2 import Proxy as Connector
 
         with self._naming_errors(), ExitStack() as on_failure:
-            if self.scheme.startswith("socks"):
+            if self.is_socks:
                 stream = await Connector(**self._socks_arguments()).connect(host, port)
                 return stream.reader, stream.writer
             async with asyncio.timeout(_CONNECT_S):
-                tls = self._tls() if self.scheme == "https" else None
-                reader, writer = await asyncio.open_connection(self.host, self.port, ssl=tls)
+                reader, writer = await asyncio.open_connection(self.host, self.port, ssl=self.tls())
                 on_failure.callback(writer.transport.abort)
                 writer.write(self._connect_request(host, port))
                 response = _ConnectResponse()
@@ -68,12 +81,13 @@ class Proxy:
 
         with ExitStack() as on_failure:
             with self._naming_errors():
-                if self.scheme.startswith("socks"):
+                if self.is_socks:
                     stream = Connector(**self._socks_arguments()).connect(host, port, timeout=timeout_s)
                     on_failure.callback(stream.close)
                 else:
                     stream = SyncSocketStream(socket.create_connection((self.host, self.port), timeout_s))
-                    stream = stream.start_tls(self.host, self._tls()) if self.scheme == "https" else stream
+                    if to_proxy := self.tls():
+                        stream = stream.start_tls(self.host, to_proxy)
                     on_failure.callback(stream.close)
                     stream.write(self._connect_request(host, port))
                     response = _ConnectResponse()
@@ -85,9 +99,8 @@ class Proxy:
 
     def _connect_request(self, host: str, port: int) -> bytes:
         lines = [f"CONNECT {with_port(host, port)} HTTP/1.1", f"Host: {with_port(host, port)}"]
-        if self.username or self.password:
-            login = base64.b64encode(f"{self.username}:{self.password}".encode()).decode()
-            lines.append(f"Proxy-Authorization: Basic {login}")
+        if self.authorization:
+            lines.append(f"Proxy-Authorization: {self.authorization}")
         return "\r\n".join((*lines, "", "")).encode()
 
     def _socks_arguments(self) -> dict[str, Any]:
@@ -101,15 +114,6 @@ class Proxy:
             "password": self.password or None,
             "rdns": True,
         }
-
-    def _tls(self) -> ssl.SSLContext:
-        """kubectl trusts the cluster's CA for the proxy too."""
-        context = trusting(self.cas)
-        context.load_default_certs()
-        if self.is_insecure:
-            context.check_hostname = False
-            context.verify_mode = ssl.CERT_NONE
-        return context
 
     @contextmanager
     def _naming_errors(self) -> Iterator[None]:

@@ -1,18 +1,31 @@
-"""TLS to servers outside the cluster, and the certificates that are accepted from them."""
+"""The TLS contexts of all outgoing connections."""
 
 import ssl
 
+_accepts_common_name = False
 
-def trusting(cas: bytes) -> ssl.SSLContext:
-    """Verifies a server by these CAs (PEM), by the host's when there are none. Raises ValueError, ssl.SSLError.
 
-    Certificates are checked as Go checks them, because people make theirs for Go: a CA may be any certificate
-    of a chain, and extensions that only RFC 5280 asks for may be missing. Python's defaults differ by version: from
-    3.13 on they reject what `openssl req -x509` has made for years.
-    """
-    # Between the certificates there may be names in any language. A file with nothing else must not come to mean "no
-    # CAs".
-    context = ssl.create_default_context(cadata=cas.decode("ascii", "backslashreplace") or None)
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+def accept_common_names() -> None:
+    """Makes this process accept, with a warning, a server whose name is only in its certificate's Common Name.
+
+    Earlier releases did, so an upgrade would otherwise cut a cluster off from its webhooks."""
+    global _accepts_common_name
+    _accepts_common_name = True
+
+
+def trusting(cas: bytes, *, with_host_cas: bool = False) -> ssl.SSLContext:
+    """A context that verifies servers as Go does: by these CAs (PEM), or by the host's when there are none.
+
+    Raises ValueError if `cas` has only other text, which must not come to mean "no CAs"."""
+    # cryptography is slow to import, and the playground has no TLS.
+    from kajitori.client.server_certificates.context import VerifyingContext
+
+    return VerifyingContext(cas, with_host_cas=with_host_cas or not cas, accepts_common_name=_accepts_common_name)
+
+
+def trusting_any_server() -> ssl.SSLContext:
+    """A context that verifies nothing, as with `insecure-skip-tls-verify`."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     return context

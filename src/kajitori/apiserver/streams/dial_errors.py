@@ -8,9 +8,6 @@ import ssl
 from kajitori.client.connection import Address
 from kajitori.client.interface import Disconnected
 
-_UNTRUSTED = "certificate signed by unknown authority"
-_CERTIFICATES = {18: _UNTRUSTED, 19: _UNTRUSTED, 20: _UNTRUSTED, 21: _UNTRUSTED}
-"""OpenSSL's error numbers: self-signed, self-signed in the chain, issuer not found, signature not verifiable."""
 _OF_CONNECT = frozenset((errno.ECONNREFUSED, errno.ENETUNREACH, errno.EHOSTUNREACH, errno.ETIMEDOUT, errno.EACCES))
 
 
@@ -18,8 +15,7 @@ def dial_words(address: Address, error: BaseException) -> str:
     """`error` is an error of the operating system, or a Disconnected that one caused."""
     cause = error.__cause__ if isinstance(error, Disconnected) and error.__cause__ is not None else error
     if isinstance(cause, ssl.SSLCertVerificationError):
-        why = _CERTIFICATES.get(cause.verify_code, cause.verify_message)
-        return f"tls: failed to verify certificate: x509: {why}"
+        return f"tls: failed to verify certificate: {cause.verify_message}"
     if isinstance(cause, socket.gaierror):
         return f"dial tcp: lookup {address.host}: no such host"
     if isinstance(cause, OSError) and cause.errno in _OF_CONNECT:

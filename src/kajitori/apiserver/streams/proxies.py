@@ -4,7 +4,6 @@ A name may be `[scheme:]name[:port]` (API reference, "proxy subresource"); port 
 """
 
 import asyncio
-import ssl
 from collections.abc import Callable, Mapping
 from ipaddress import ip_address
 from typing import NamedTuple
@@ -22,6 +21,7 @@ from kajitori.apiserver.streams.relay import relay
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.apiserver.streams.tunnel import forwarded_headers, pass_through, wants_upgrade
 from kajitori.client.connection import Address
+from kajitori.client.trusted_cas import trusting_any_server
 
 _OF_ONE_HOP = ("connection", "upgrade", "keep-alive", "te", "trailer", "proxy-connection")
 _PATH_CHARACTERS = "/:@!$&'()*+,;=-._~%"
@@ -149,12 +149,8 @@ def _pod_port(pod: Object, port: str) -> str:
 def _address(host: str, port: str, scheme: str) -> Address:
     if not port.isdecimal() or len(port) > 5 or not 0 < int(port) < 65536:
         raise ServiceUnavailable(f"error trying to reach service: dial tcp: address {port}: invalid port")
-    tls = None
-    if scheme == "https":
-        # A pod's certificate is not verified, as in upstream: no CA is known for it.
-        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        tls.check_hostname = False
-        tls.verify_mode = ssl.CERT_NONE
+    # A pod's certificate is not verified, as in upstream: no CA is known for it.
+    tls = trusting_any_server() if scheme == "https" else None
     return Address(host, int(port), tls)
 
 

@@ -11,7 +11,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.client.connection import Address
-from kajitori.client.trusted_cas import trusting
+from kajitori.client.trusted_cas import trusting, trusting_any_server
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.reread import Reread
 
@@ -54,10 +54,7 @@ class ServiceAddresses:
         key, contexts = (bundle, insecure), self._contexts.current()
         found = contexts.use(key)
         if found is None:
-            found = trusting(b64decode(bundle))
-            if insecure:
-                found.check_hostname = False
-                found.verify_mode = ssl.CERT_NONE
+            found = trusting_any_server() if insecure else trusting(b64decode(bundle))
             if self._show is not None:
                 self._show(found)
             contexts[key] = found

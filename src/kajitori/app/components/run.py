@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from kajitori.app.settings.features import features_of
+from kajitori.client.trusted_cas import accept_common_names
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.datadir.failure import about_file, one_line
 from kajitori.cluster.datadir.layout import Layout
@@ -31,9 +32,9 @@ SWITCH_INTERVAL_S = 0.001
 """How long the datastore's writer waits for the GIL while the event loop is busy; Python's default is 5 ms."""
 
 _PACKAGES = {
-    "apiserver": ("api", "apiserver"),
-    "controllers": ("api", "controllers", "scheduler"),
-    "node": ("api", "kubelet", "network"),
+    "apiserver": ("api", "apiserver", "client"),
+    "controllers": ("api", "client", "controllers", "scheduler"),
+    "node": ("api", "client", "kubelet", "network"),
 }
 """The packages in which a component imports modules on first use."""
 
@@ -65,6 +66,8 @@ def run_component(component: str, options: ComponentOptions) -> None:
         raise CommandError(about_file(error, layout.logs)) from error
     log.set_level(options.log_level or (record.log_level if record else "info"))
     use(features_of((*options.apiserver, *options.controllers, *options.scheduler), record))
+    if record is not None and record.accept_common_name:
+        accept_common_names()
     try:
         if component == "node":
             from kajitori.app.components.node import enter

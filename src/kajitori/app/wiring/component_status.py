@@ -3,9 +3,9 @@ upstream's components use.
 """
 
 import asyncio
-import ssl
 
 from kajitori.api.objects.components import CONTROLLER_MANAGER, STOPPED_MESSAGE
+from kajitori.client.trusted_cas import trusting_any_server
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host.component_ports import CONTROLLERS_PORT, SCHEDULER_PORT
@@ -57,8 +57,6 @@ async def _asked(port: int, clock: Clock) -> str:
 
 
 async def _status(port: int) -> int:
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    tls.check_hostname = False  # upstream's components present certificates that they created for themselves
-    tls.verify_mode = ssl.CERT_NONE
+    tls = trusting_any_server()  # upstream's components present certificates that they created for themselves
     connection = await asyncio.open_connection("127.0.0.1", port, ssl=tls)
     return (await fetch(connection, "GET", "127.0.0.1", "/healthz", body_bytes_max=0)).status

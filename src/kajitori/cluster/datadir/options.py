@@ -175,6 +175,13 @@ class ClusterOptions:
     mirror_pods: bool = _option(
         True, Scope.MACHINE, "Show the components of real nodes as pods in kube-system.", "flag", is_advanced=True
     )
+    accept_common_name: bool = _option(
+        False,
+        _ALL_SERVERS,
+        "Accept a webhook or issuer whose name is only in its certificate's Common Name, with a warning.",
+        "flag",
+        is_advanced=True,
+    )
     kubelet_config: str = _option("", Scope.MACHINE, "KubeletConfiguration file for real nodes.", "file")
     log_level: str = _option(
         "info", Scope.MACHINE, "debug, info, warning or error.", metavar="LEVEL", choices=LOG_LEVELS

@@ -258,6 +258,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
     values.setdefault("exports_former_context", True)
     values.setdefault("backup_interval", 0)  # a cluster of an earlier release
     values.setdefault("mirror_pods", False)
+    values.setdefault("accept_common_name", True)
     for field in fields:
         if isinstance(field.default, tuple):
             values[field.name] = tuple(values.get(field.name) or ())

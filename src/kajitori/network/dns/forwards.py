@@ -1,15 +1,15 @@
 """Rules that send queries to other resolvers: CoreDNS's plugin `forward` (coredns.io/plugins/forward)."""
 
-import ssl
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from ipaddress import ip_address
 
 import dns.rcode
 
+from kajitori.client.trusted_cas import trusting
 from kajitori.network.dns.answers import Name
 from kajitori.network.dns.arguments import Line, Zones, read_number, read_rcode, read_zones, within
-from kajitori.network.dns.transport import Server, tls_context
+from kajitori.network.dns.transport import Server
 from kajitori.network.dns.upstream import ForwardOptions, nameservers_in
 
 _TLS_SCHEME, _TLS_PORT = "tls://", 853
@@ -98,8 +98,8 @@ def _ca(line: Line, files: Sequence[str]) -> str:
         return ""
     text = line.file(files[0])
     try:
-        tls_context(text or "-")
-    except (ssl.SSLError, TypeError, ValueError):
+        trusting(text.encode() or b"-")
+    except ValueError:
         raise ValueError(f"{files[0]} contains no certificate in PEM format") from None
     return text
 

@@ -11,14 +11,6 @@ _Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 _HEADER_BYTES = 12
 
 
-def tls_context(ca: str) -> ssl.SSLContext:
-    """Verifies servers against these PEM certificates; without any, against the host's trust store."""
-    context = ssl.create_default_context(cadata=ca or None)
-    # Python 3.13 turns this on, and then rejects private CAs that CoreDNS accepts.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return context
-
-
 async def over_udp(server: Server, query: bytes) -> bytes:
     loop = asyncio.get_running_loop()
     answer: asyncio.Future[bytes] = loop.create_future()

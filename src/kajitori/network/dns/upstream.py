@@ -7,8 +7,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from kajitori.client.trusted_cas import trusting
 from kajitori.kit.clock import Clock, within
-from kajitori.network.dns.transport import Server, TlsClient, over_tcp, over_udp, tls_context
+from kajitori.network.dns.transport import Server, TlsClient, over_tcp, over_udp
 from kajitori.network.dns.wire import truncated
 
 logger = logging.getLogger(__name__)
@@ -129,7 +130,7 @@ class Upstream:
         self._turn = 0
         self._tls: dict[Server, TlsClient] = {}
         if names := config.options.tls_names:
-            context = tls_context(config.options.tls_ca)
+            context = trusting(config.options.tls_ca.encode())
             self._tls = {server: TlsClient(server, name, context, clock) for server, name in names}
 
     def towards(self, servers: tuple[Server, ...], options: ForwardOptions) -> "Upstream":

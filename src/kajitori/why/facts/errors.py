@@ -306,7 +306,8 @@ KNOWN_ERRORS = {
         "renew that certificate, and restart the pods that have loaded it",
     ),
     "certificate_name": KnownError(
-        r"(?i)certificate is (valid for|not valid for)|hostname mismatch|ALTNAME_INVALID|no subject alternative",
+        r"(?i)certificate is (valid for|not valid for)|hostname mismatch|ALTNAME_INVALID|no subject alternative|"
+        r"legacy Common Name|contain any IP SANs",
         "a server's TLS certificate is for another name",
         "connect by a name of the certificate, or issue one for this name",
     ),

@@ -46,6 +46,15 @@ def test_servers_share_only_options_that_released_versions_know(layout: Layout) 
     assert set(collect(layout, RECORD).settings) == set(released.split())
 
 
+@pytest.mark.parametrize("accepts", [True, False])
+def test_a_joining_server_judges_common_names_as_its_cluster_does(layout, tmp_path, accepts):
+    sealed = seal(collect(layout, replace(RECORD, accept_common_name=accepts)))
+    keys, second = unseal(sealed.key, sealed.content), Layout(tmp_path / "second")
+    assert install(second, ClusterRecord(joined_as="second"), keys).accept_common_name == accepts
+    of_earlier_release = replace(keys, ignorable={})
+    assert install(second, ClusterRecord(joined_as="second"), of_earlier_release).accept_common_name
+
+
 @pytest.mark.parametrize("version", ["1.34", "1.36", "1.37"])
 def test_a_joining_server_gets_the_kubernetes_version(layout: Layout, tmp_path: Path, version: str) -> None:
     keys = collect(layout, replace(RECORD, kubernetes_version=version))

@@ -40,6 +40,8 @@ SEALED_BYTES_MAX = 1 << 20
 _FIELD = "keys"
 _SHARED = (*in_scope(Scope.SHARED), "administrators")
 """Fields of the record that are the same on every server."""
+_IGNORABLE = {"accept_common_name": True}
+"""Those of them that a server of an earlier release may ignore, each with the value that describes such a server."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +52,8 @@ class ServerKeys:
     settings: Mapping[str, Any]
     members: tuple[str, ...]
     """Client addresses of the embedded etcd's members."""
+    ignorable: Mapping[str, Any] = dataclasses.field(default_factory=dict)
+    """Further settings. They travel separately, because earlier releases reject a setting that they do not know."""
 
 
 def collect(layout: Layout, record: ClusterRecord) -> ServerKeys:
@@ -70,7 +74,8 @@ def collect(layout: Layout, record: ClusterRecord) -> ServerKeys:
         del settings["kubernetes_version"]
     if not record.virtual_ip:
         del settings["virtual_ip"]
-    return ServerKeys(files, settings, members if record.runs_etcd else ())
+    ignorable = {name: settings.pop(name) for name in _IGNORABLE}
+    return ServerKeys(files, settings, members if record.runs_etcd else (), ignorable)
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +89,8 @@ class Sealed:
 def seal(keys: ServerKeys) -> Sealed:
     """Raises CommandError."""
     files = {name: base64.b64encode(content).decode() for name, content in keys.files.items()}
-    text = orjson.dumps({"files": files, "settings": dict(keys.settings), "members": keys.members})
+    settings = {"settings": dict(keys.settings), "ignorable": dict(keys.ignorable)}
+    text = orjson.dumps({"files": files, "members": keys.members, **settings})
     key, nonce = os.urandom(KEY_BYTES), os.urandom(NONCE_BYTES)
     sealed = nonce + AESGCM(key).encrypt(nonce, zlib.compress(text), None)
     if len(sealed) > SEALED_BYTES_MAX:
@@ -102,7 +108,7 @@ def unseal(key: str, sealed: bytes) -> ServerKeys:
         raise CommandError("--key does not match the token: copy the whole join command") from error
     found = orjson.loads(zlib.decompress(text))
     files = {name: base64.b64decode(content) for name, content in found["files"].items()}
-    return ServerKeys(files, found["settings"], tuple(found["members"]))
+    return ServerKeys(files, found["settings"], tuple(found["members"]), found.get("ignorable", {}))
 
 
 async def offer(client: Client, new_token: Object, sealed: bytes) -> None:
@@ -144,6 +150,7 @@ def install(layout: Layout, record: ClusterRecord, keys: ServerKeys) -> ClusterR
         name: tuple(value) if isinstance(value, list) else value for name, value in keys.settings.items()
     }
     shared.setdefault("virtual_ip", "")
+    shared |= {name: keys.ignorable.get(name, earlier) for name, earlier in _IGNORABLE.items()}
     return replace(record, **shared, control_plane=True)
 
 

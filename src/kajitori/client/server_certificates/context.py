@@ -1,0 +1,107 @@
+"""A TLS context whose connections cannot be used before `verify_server` has accepted the server.
+
+OpenSSL still checks that the server has the key of its certificate, but not the certificate itself. The check is part
+of the handshake of both kinds of connection that a context can make, so no caller has to remember it.
+"""
+
+import logging
+import ssl
+from datetime import UTC, datetime
+from functools import cached_property, lru_cache
+from typing import Any, cast
+
+from kajitori.client.server_certificates.certificate import Untrusted, read_bundle
+from kajitori.client.server_certificates.chain import Pool, verify_server
+from kajitori.client.server_certificates.host_cas import read_host_cas
+from kajitori.client.server_certificates.names import is_only_common_name
+
+log = logging.getLogger(__name__)
+
+
+class _VerifiedStream(ssl.SSLObject):
+    """The kind that asyncio and uvloop use. OpenSSL would also shake hands within `read` or `write`."""
+
+    _is_verified = False
+
+    def do_handshake(self) -> None:
+        super().do_handshake()
+        cast(VerifyingContext, self.context).verify_peer(self)
+        self._is_verified = True
+
+    def read(self, len: int = 1024, buffer: Any = None) -> Any:
+        if not self._is_verified:
+            self.do_handshake()
+        return super().read(len, buffer)
+
+    def write(self, data: Any) -> int:
+        if not self._is_verified:
+            self.do_handshake()
+        return super().write(data)
+
+
+class _VerifiedSocket(ssl.SSLSocket):
+    """The blocking kind. It shakes hands as soon as it is connected."""
+
+    def do_handshake(self, block: bool = False) -> None:
+        super().do_handshake(block)
+        try:
+            cast(VerifyingContext, self.context).verify_peer(self)
+        except BaseException:
+            self.close()
+            raise
+
+
+class VerifyingContext(ssl.SSLContext):
+    """Use `trusted_cas.trusting` to make one."""
+
+    sslobject_class = _VerifiedStream
+    sslsocket_class = _VerifiedSocket
+
+    def __new__(cls, cas: bytes, *, with_host_cas: bool, accepts_common_name: bool) -> "VerifyingContext":
+        return super().__new__(cls, ssl.PROTOCOL_TLS_CLIENT)
+
+    def __init__(self, cas: bytes, *, with_host_cas: bool, accepts_common_name: bool) -> None:
+        """Raises ValueError if `cas` has text, but no certificate."""
+        self._cas = read_bundle(cas)
+        if cas and not self._cas:
+            raise ValueError("unable to load root certificates: unable to parse bytes as PEM block")
+        self._with_host_cas = with_host_cas
+        self._accepts_common_name = accepts_common_name
+        self.check_hostname = False
+        self.verify_mode = ssl.CERT_NONE
+
+    @cached_property
+    def _trusted(self) -> Pool:
+        return Pool((*self._cas, *(read_host_cas() if self._with_host_cas else ())))
+
+    def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
+        connection = super().wrap_socket(*arguments, **options)
+        if not cast(Any, connection).do_handshake_on_connect:  # `send` would shake hands without the check
+            connection.close()
+            raise ValueError("a verified connection needs do_handshake_on_connect")
+        return connection
+
+    def verify_peer(self, connection: ssl.SSLObject | ssl.SSLSocket) -> None:
+        """Raises Untrusted. A resumed session has no certificates, so it is rejected; no caller resumes one."""
+        host = connection.server_hostname
+        # Python 3.13 made this method public; before, only the object within has it.
+        sent = cast(Any, connection)._sslobj.get_unverified_chain()
+        if not host or not sent:
+            raise Untrusted("the server has no name to verify, or sent no certificate")
+        chain = [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in sent]
+        own = verify_server(
+            chain, host, self._trusted, datetime.now(UTC), accepts_common_name=self._accepts_common_name
+        )
+        if is_only_common_name(own, host):
+            _warn_of_common_name(host, own.serial_number)
+
+
+@lru_cache(256)
+def _warn_of_common_name(host: str, _serial_number: int) -> None:
+    """Warns once for each certificate."""
+    log.warning(
+        "the certificate of %s relies on the legacy Common Name field, which Kubernetes rejects: issue it again with "
+        "subjectAltName=DNS:%s, then run `kajitori restart --accept-common-name=false`",
+        host,
+        host,
+    )
