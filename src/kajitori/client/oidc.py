@@ -1,34 +1,25 @@
 """A kubeconfig's `auth-provider: oidc`: uses its ID token, and refreshes an expired one (RFC 6749, section 6)."""
 
 import base64
-import http.client
-import os
 import time
-from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
-from urllib.parse import quote_plus, urlencode, urlsplit
+from urllib.parse import quote_plus, urlencode
 
 import orjson
 
 from kajitori.api.meta import Object
-from kajitori.client.blocking_connection import BlockingConnection
+from kajitori.client.basic_auth import basic_authorization
 from kajitori.client.credential_provider import Credential
+from kajitori.client.fetch import ErrorStatus, Fetch, fetch_url_blocking
 from kajitori.client.kubeconfig_editing import editing
-from kajitori.client.proxies import Proxy, proxy_from_environment
-from kajitori.client.trusted_cas import trusting
 from kajitori.configuration.section import Section, read_file
 from kajitori.kit.errors import CommandError
 
 EARLY_S = 10.0
 """A token is refreshed this long before it expires, as in client-go."""
 TIMEOUT_S = 30.0
-RESPONSE_BYTES_MAX = 1 << 20
-_ERRORS = (OSError, ValueError, LookupError, TypeError, AttributeError, http.client.HTTPException, CommandError)
-
-
-class _Rejected(ValueError):
-    """The issuer has responded with an error."""
+_ERRORS = (OSError, ValueError, LookupError, TypeError, AttributeError, CommandError)
 
 
 def get_id_token(config: Section, user: str) -> Credential:
@@ -70,10 +61,10 @@ def _refresh(config: Section) -> dict[str, str]:
     endpoint = _request(config, f"{issuer}/.well-known/openid-configuration", {}, {})["token_endpoint"]
     form = {"grant_type": "refresh_token", "refresh_token": refresh_token}
     client = {"client_id": config.text("client-id", required=True), "client_secret": config.text("client-secret")}
-    basic = base64.b64encode(":".join(map(quote_plus, client.values())).encode()).decode()
+    login = basic_authorization(*map(quote_plus, client.values()))
     try:
-        tokens = _request(config, endpoint, form, {"Authorization": f"Basic {basic}"})
-    except _Rejected:
+        tokens = _request(config, endpoint, form, {"Authorization": login})
+    except ErrorStatus:
         tokens = _request(config, endpoint, form | {name: value for name, value in client.items() if value}, {})
     if not tokens.get("id_token"):
         raise ValueError("the issuer sent no id_token")
@@ -83,16 +74,7 @@ def _refresh(config: Section) -> dict[str, str]:
 def _request(config: Section, url: str, form: dict[str, str], headers: dict[str, str]) -> Object:
     file = config.text("idp-certificate-authority")
     cas = config.binary("idp-certificate-authority-data") or (read_file(Path(file)) if file else b"")
-    proxy = proxy_from_environment(url, os.environ)
-    target = urlsplit(url)._replace(scheme="", netloc="").geturl()
-    with closing(BlockingConnection(url, trusting(cas), Proxy.parse(proxy) if proxy else None, TIMEOUT_S)) as link:
-        if form:
-            link.request(
-                "POST", target, urlencode(form), headers | {"Content-Type": "application/x-www-form-urlencoded"}
-            )
-        else:
-            link.request("GET", target)
-        with link.getresponse() as response:
-            if response.status != http.client.OK:
-                raise _Rejected(f"{url} responded with {response.status}")
-            return dict(orjson.loads(response.read(RESPONSE_BYTES_MAX)))
+    if form:
+        headers = headers | {"Content-Type": "application/x-www-form-urlencoded"}
+    request = Fetch(url, headers, urlencode(form).encode(), cas, timeout_s=TIMEOUT_S)
+    return dict(orjson.loads(fetch_url_blocking(request)))

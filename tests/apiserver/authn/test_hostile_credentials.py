@@ -15,14 +15,13 @@ from kajitori.apiserver.authn import pki
 from kajitori.apiserver.authn.anchors import Anchors
 from kajitori.apiserver.authn.chain import AuthenticatorChain, OpaqueTokens
 from kajitori.apiserver.authn.keyring import Keyring, SigningKey
-from kajitori.apiserver.authn.oidc.keys import IssuerKeys
+from kajitori.apiserver.authn.oidc.keys import issuer_keys
 from kajitori.apiserver.authn.oidc.tokens import IdTokens
 from kajitori.apiserver.authn.service_accounts import ServiceAccountAuthenticator
 from kajitori.apiserver.authn.settings import OidcFlags, issuer_of_flags
 from kajitori.apiserver.authn.static_tokens import StaticTokens
 from kajitori.apiserver.authn.tokens import BootstrapTokens
 from kajitori.apiserver.authn.x509 import CertificateAuthenticator
-from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Credentials
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
@@ -32,7 +31,7 @@ KEY = SigningKey(pki.create_signing_key())
 
 
 async def _no_issuer(url: str) -> bytes:
-    raise RemoteError("down")
+    raise OSError("down")
 
 
 def chain() -> AuthenticatorChain:
@@ -45,7 +44,7 @@ def chain() -> AuthenticatorChain:
             OpaqueTokens(StaticTokens({}).find, [OURS]),
             ServiceAccountAuthenticator(Keyring([KEY]), [OURS], [OURS], objects, clock),
             OpaqueTokens(BootstrapTokens(objects, clock).authenticate, [OURS]),
-            IdTokens(issuer, IssuerKeys(THEIRS, "", _no_issuer, clock), [OURS], clock),
+            IdTokens(issuer, issuer_keys(THEIRS, "", _no_issuer, clock), [OURS], clock),
         ],
     )
 

@@ -1,6 +1,6 @@
 """The sources of the keys that verify tokens: PEM files and an issuer's documents."""
 
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock
 
 import jwt
 import orjson
@@ -13,8 +13,7 @@ from kajitori.apiserver.authn import pki
 from kajitori.apiserver.authn.keyring import SigningKey, VerifyingKey, read_signing_key, read_verifying_keys
 from kajitori.apiserver.authn.oidc import keys
 from kajitori.apiserver.authn.settings import OidcFlags, id_tokens, issuer_of_flags
-from kajitori.apiserver.external.remote import RemoteError
-from kajitori.client.interface import Disconnected
+from kajitori.client.fetch import Fetch
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 
@@ -56,39 +55,28 @@ def test_unsupported_key_is_rejected(tmp_path, key, reason):
 
 
 @pytest.fixture
-def transport(monkeypatch):
-    monkeypatch.setattr(keys, "Transport", made := Mock(return_value=AsyncMock()))
+def fetch(monkeypatch):
+    monkeypatch.setattr(keys, "fetch_url", made := AsyncMock())
     return made
 
 
-async def find_keys(transport, *responses):
-    """A response is a document, a status code or an error."""
-    transport.return_value.request.side_effect = [
-        each if isinstance(each, Exception) else Mock(status=each if each == 500 else 200, body=orjson.dumps(each))
-        for each in responses
-    ]
-    clock = VirtualClock()
-    return await keys.IssuerKeys(URL, f"{URL}/d", keys.https_fetch(b"CA", clock), clock).candidates(None)
+async def find_keys(fetch, *documents):
+    fetch.side_effect = map(orjson.dumps, documents)
+    return await keys.KeySource(URL, f"{URL}/d", keys.https_download(b"CA", VirtualClock())).fetch()
 
 
 @pytest.mark.anyio
-async def test_only_signing_keys_are_fetched_and_only_with_the_configured_ca(transport):
-    listed = [1, {"kty": "unknown"}, JWK | {"use": "enc", "kid": "other"}, JWK]
-    assert [key.key_id for key in await find_keys(transport, DISCOVERY, {"keys": listed})] == [JWK["kid"]]
-    assert {(call.args[0].server, call.args[0].certificate_authority) for call in transport.call_args_list} == {
-        (URL, b"CA")
-    }
-    requests = [call.args for call in transport.return_value.request.await_args_list]
-    assert requests == [("GET", "/d", b"", {}), ("GET", "/keys?a=b", b"", {})]
-    assert transport.return_value.close.await_count == 2
+async def test_only_signing_keys_are_fetched_and_only_with_the_configured_ca(fetch):
+    listed = [1, {"kty": "unknown"}, {"kty": "oct", "k": "c2VjcmV0"}, JWK | {"use": "enc", "kid": "other"}, JWK]
+    assert [key.id for key in await find_keys(fetch, DISCOVERY, {"keys": listed})] == [JWK["kid"]]
+    requests = [call.args[0] for call in fetch.await_args_list]
+    assert requests == [Fetch(f"{URL}/d", cas=b"CA"), Fetch(f"{URL}/keys?a=b", cas=b"CA")]
 
 
 @pytest.mark.anyio
 @pytest.mark.parametrize(
     ("responses", "message"),
     [
-        ([Disconnected("closed")], "/d: closed$"),
-        ([500], "/d responded with 500$"),
         ([[]], "/d: .*object"),
         ([DISCOVERY | {"issuer": "other"}], "/d names another issuer: 'other'$"),
         ([DISCOVERY | {"jwks_uri": "http://issuer.test"}], "/d has no https jwks_uri$"),
@@ -96,21 +84,32 @@ async def test_only_signing_keys_are_fetched_and_only_with_the_configured_ca(tra
         ([DISCOVERY, {}], r"/keys\?a=b lists no usable key$"),
     ],
 )
-async def test_unusable_issuer_is_reported(transport, responses, message):
-    with pytest.raises(RemoteError, match=f"^{URL}{message}"):
-        await find_keys(transport, *responses)
+async def test_unusable_issuer_is_reported(fetch, responses, message):
+    with pytest.raises(ValueError, match=f"^{URL}{message}"):
+        await find_keys(fetch, *responses)
 
 
 @pytest.mark.anyio
-async def test_issuer_of_the_settings_verifies_its_tokens(transport, tmp_path):
+async def test_the_url_of_the_keys_is_discovered_again_only_when_it_fails():
+    moved, listed = DISCOVERY | {"jwks_uri": f"{URL}/moved"}, orjson.dumps({"keys": [JWK]})
+    download = AsyncMock(side_effect=[orjson.dumps(DISCOVERY), listed, listed, OSError(), orjson.dumps(moved), listed])
+    source = keys.KeySource(URL, f"{URL}/d", download)
+    for _ in range(3):
+        assert await source.fetch()
+    paths = [call.args[0].removeprefix(URL) for call in download.await_args_list]
+    assert paths == ["/d", *["/keys?a=b"] * 3, "/d", "/moved"]
+
+
+@pytest.mark.anyio
+async def test_issuer_of_the_settings_verifies_its_tokens(fetch, tmp_path):
     clock, key = VirtualClock(), SigningKey(pki.create_signing_key())
     (tmp_path / "ca").write_bytes(b"CA")
     flags = OidcFlags(issuer_url=URL, client_id="c", ca_file=tmp_path / "ca", algorithms=(key.algorithm,))
     documents = (DISCOVERY, {"keys": [key.jwk()]})
-    transport.return_value.request.side_effect = [Mock(status=200, body=orjson.dumps(each)) for each in documents]
+    fetch.side_effect = map(orjson.dumps, documents)
     (authenticator,) = id_tokens([issuer_of_flags(flags)], ["api"], clock)
     token = jwt.encode({"iss": URL, "aud": "c", "sub": "jane", "exp": clock.now() + 60}, key.private, key.algorithm)
     assert (await authenticator.authenticate(token, ["api"]))[0].name == f"{URL}#jane"
-    assert transport.call_args.args[0].certificate_authority == b"CA"
+    assert fetch.call_args.args[0].cas == b"CA"
     with pytest.raises(Unauthorized):
         await authenticator.authenticate(token, ["vault"])

@@ -11,12 +11,11 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from kajitori.api.errors import Unauthorized
 from kajitori.apiserver.authn.chain import Anonymous
-from kajitori.apiserver.authn.keyring import VerifyingKey
-from kajitori.apiserver.authn.oidc.keys import IssuerKeys
+from kajitori.apiserver.authn.keyring import FETCH_INTERVAL_S, VerifyingKey
+from kajitori.apiserver.authn.oidc.keys import issuer_keys
 from kajitori.apiserver.authn.oidc.tokens import IdTokens
 from kajitori.apiserver.authn.settings import OidcFlags, issuer_of_flags, read_authentication
 from kajitori.apiserver.external.expressions import compiled
-from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
@@ -40,7 +39,7 @@ class IssuerServer:
     async def fetch(self, url: str) -> bytes:
         self.asked.append(url)
         if not self.works:
-            raise RemoteError("down")
+            raise OSError("down")
         if url.endswith("/.well-known/openid-configuration"):
             return orjson.dumps({"issuer": self.issuer, "jwks_uri": "https://issuer.example.org/keys"})
         listed = [VerifyingKey(key.public_key()).jwk() for key in self.keys]
@@ -50,9 +49,11 @@ class IssuerServer:
 class World:
     def __init__(self, issuer: Any = None, server: IssuerServer | None = None) -> None:
         self.clock = VirtualClock()
+        self.pause_s = 0.0
+        """The time before each request. After a bad token, the next one waits for a fetch."""
         self.server = server or IssuerServer(RSA_KEY, EC_KEY)
         chosen = issuer or issuer_of_flags(FLAGS)
-        keys = IssuerKeys(URL, "", self.server.fetch, self.clock)
+        keys = issuer_keys(URL, "", self.server.fetch, self.clock)
         self.tokens = IdTokens(chosen, keys, ["this-server"], self.clock)
 
     def token(self, key: Any = RSA_KEY, algorithm: str = "RS256", **claims: Any) -> str:
@@ -62,6 +63,7 @@ class World:
         return jwt.encode(payload, key, algorithm, headers={"kid": VerifyingKey(key.public_key()).id})
 
     def ask(self, token: str, audiences: tuple[str, ...] = ()) -> User | None:
+        self.clock.jump_to(self.clock.monotonic() + self.pause_s)
         found = asyncio.run(self.tokens.authenticate(token, audiences))
         return found[0] if found else None
 
@@ -119,6 +121,7 @@ def test_an_issuers_clock_may_run_ahead_five_minutes() -> None:
 def test_a_signature_must_be_of_a_listed_key_and_an_accepted_algorithm(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO", "kajitori.apiserver.authn.oidc")
     world = World()
+    world.pause_s = FETCH_INTERVAL_S
     assert world.rejected(world.token(EC_KEY, "ES256"))  # the flags accept only RS256
     assert caplog.messages[-1] == f"rejected a token from {URL}: signed with ES256"
     stranger = rsa.generate_private_key(public_exponent=65537, key_size=2048)
@@ -142,19 +145,16 @@ def test_algorithms(key: Any, algorithm: str) -> None:
     assert world.ask(world.token(key, algorithm)) is not None
 
 
-def test_keys_are_cached_and_refetched_for_a_new_key_id_at_a_limited_rate() -> None:
+def test_keys_are_cached_and_refetched_for_a_new_key_id() -> None:
     world = World(server=IssuerServer(RSA_KEY))
+    world.pause_s = FETCH_INTERVAL_S
     for _ in range(3):
         assert world.ask(world.token()) is not None
     assert len(world.server.asked) == 2
     new = rsa.generate_private_key(public_exponent=65537, key_size=2048)
-    for _ in range(5):
-        assert world.rejected(world.token(new))  # the issuer is asked again at most every 10 s
-    assert len(world.server.asked) == 2
     world.server.keys = [new]
-    asyncio.run(world.clock.advance(11))
     assert world.ask(world.token(new)) is not None
-    assert len(world.server.asked) == 4
+    assert len(world.server.asked) == 3
     assert world.rejected(world.token(RSA_KEY))  # this key was retired
 
 

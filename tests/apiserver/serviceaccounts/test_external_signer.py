@@ -1,5 +1,7 @@
 """Exactly the keys that an external signer lists are trusted."""
 
+import asyncio
+
 import orjson
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
@@ -8,7 +10,7 @@ from jwt.utils import base64url_encode
 
 from kajitori.api.errors import InternalError, Unauthorized
 from kajitori.api.kinds import core
-from kajitori.apiserver.authn.keyring import Keyring, SigningKey
+from kajitori.apiserver.authn.keyring import FETCH_INTERVAL_S, Keyring, SigningKey
 from kajitori.apiserver.authn.pki import create_signing_key
 from kajitori.apiserver.authn.service_accounts import ServiceAccountAuthenticator, TokenIssuer
 from kajitori.apiserver.serviceaccounts.external_signer import ExternalSigner
@@ -79,12 +81,13 @@ async def test_a_new_key_is_found_at_once_and_forged_ones_do_not_flood_the_signe
     async with Vault() as vault:
         vault.key = SigningKey(create_signing_key())
         assert await vault.accounts.authenticate(TokenIssuer(vault.key, "me").sign(vault.claims))
-        for _ in range(5):
-            with pytest.raises(Unauthorized):
-                await vault.accounts.authenticate(
-                    TokenIssuer(SigningKey(create_signing_key()), "me").sign(vault.claims)
-                )
+        forged = [TokenIssuer(SigningKey(create_signing_key()), "me").sign(vault.claims) for _ in range(5)]
+        verdicts = asyncio.gather(*map(vault.accounts.authenticate, forged), return_exceptions=True)
+        await vault.clock.settle()
         assert vault.fetches == 2
+        await vault.clock.advance(FETCH_INTERVAL_S)
+        assert all(isinstance(each, Unauthorized) for each in await verdicts)
+        assert vault.fetches == 3
 
 
 @pytest.mark.parametrize("header", [{"alg": "none"}, {"typ": "JWS"}, {"kid": ""}, {"jku": "https://a"}])

@@ -154,7 +154,7 @@ def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
         b"HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\ncontent-length: %d\r\n\r\n%b" % (len(bomb), bomb),
         b"HTTP/1.1 503 Away\r\ncontent-length: 0\r\n\r\n",
         b"HTTP/1.1 204 Nothing\r\ncontent-type: text/plain\r\n\r\n",
-        b"HTTP/1.1 307 Elsewhere\r\nlocation: /y\r\ncontent-length: 0\r\n\r\n",
+        b"HTTP/1.1 307 Elsewhere\r\nlocation: https://other.invalid/y\r\ncontent-length: 0\r\n\r\n",
     ]
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -1,14 +1,13 @@
 """A mistake in a static pod's manifest is reported, and stops neither the pod nor the kubelet."""
 
 import json
-from contextlib import nullcontext
-from http.client import BadStatusLine
 from pathlib import Path
-from unittest.mock import Mock
+from unittest.mock import AsyncMock
 
 import pytest
 
 from kajitori.api.meta import uid_of
+from kajitori.client.fetch import FetchError
 from kajitori.kubelet.pods.manifest_url import ManifestUrl
 from kajitori.kubelet.pods.static_manifest import BadManifest, static_pod
 from kajitori.kubelet.pods.static_pods import mirror_of
@@ -41,11 +40,11 @@ def test_fields_of_the_wrong_type_are_rejected(changes):
 
 
 @pytest.mark.parametrize(
-    "content", [b"[", b"{kind: List, items: [1]}", b"{kind: List, items: 1}", BadStatusLine("garbage")]
+    "content", [b"[", b"{kind: List, items: [1]}", b"{kind: List, items: 1}", FetchError("not an HTTP response")]
 )
 async def test_a_broken_page_is_logged_once_and_its_pods_stay(monkeypatch, caplog, content):
-    response = Mock(read=Mock(side_effect=[json.dumps(WEB).encode(), content, content]))
-    monkeypatch.setattr("urllib.request.build_opener", lambda _: Mock(open=lambda *_, **__: nullcontext(response)))
+    fetch = AsyncMock(side_effect=[json.dumps(WEB).encode(), content, content])
+    monkeypatch.setattr("kajitori.kubelet.pods.manifest_url.fetch_url", fetch)
     page = ManifestUrl("http://pods.invalid", {}, "node")
     for _ in range(3):
         await page.refresh()

@@ -1,9 +1,12 @@
-"""Keys of service account tokens: one signs and all verify, so that tokens stay valid when the signing key is
-replaced."""
+"""Keys that sign and verify tokens: those of service accounts, of an external signer and of OIDC issuers."""
 
+import asyncio
 import base64
 import hashlib
+import logging
+import math
 from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +16,13 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from kajitori.api.meta import Object
 from kajitori.configuration.section import BadConfiguration, read_file
+from kajitori.kit.clock import Clock
 
+log = logging.getLogger(__name__)
+
+FETCH_INTERVAL_S = 1.0
+"""The least time between two fetches for failed tokens. Anybody can send such tokens."""
+_ONLY_SIGNATURE: Any = {f"verify_{claim}": False for claim in ("aud", "exp", "nbf", "iat", "jti")}
 PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey
 _CURVES = {"secp256r1": "ES256", "secp384r1": "ES384", "secp521r1": "ES512"}
 
@@ -26,8 +35,8 @@ class VerifyingKey:
             raise ValueError("a service account key must be an RSA or EC key")
         self.public = public
         self.is_published = is_published
-        der = public.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-        self.id = key_id or base64.urlsafe_b64encode(hashlib.sha256(der).digest()).rstrip(b"=").decode()
+        self.der = public.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+        self.id = key_id or base64.urlsafe_b64encode(hashlib.sha256(self.der).digest()).rstrip(b"=").decode()
         if isinstance(public, rsa.RSAPublicKey):
             self.algorithm = "RS256"
         elif public.curve.name in _CURVES:
@@ -63,30 +72,85 @@ class SigningKey(VerifyingKey):
 
 
 class Keyring:
-    """The verifying keys by id."""
+    """The keys that verify tokens. There may be several, so that tokens stay valid when the signing key is replaced."""
 
-    def __init__(self, keys: Sequence[VerifyingKey]) -> None:
-        self._by_id = {key.id: key for key in keys}
+    def __init__(self, keys: Sequence[VerifyingKey], *, must_match_id: bool = False) -> None:
+        """Without `must_match_id`, a token that names an unknown key is tried with all keys."""
+        self._keys: list[VerifyingKey] = []
+        self._must_match_id = must_match_id
+        self._shared_fetch: _SharedFetch | None = None
         self.on_revoked: list[Callable[[], None]] = []
-        self.find: Callable[[], Awaitable[None]] | None = None
-        """Looks for new keys, when a token names an unknown one."""
+        self.use(keys)
 
     def use(self, keys: Sequence[VerifyingKey]) -> None:
-        before, self._by_id = self._by_id, {key.id: key for key in keys}
-        if any(name not in self or self._by_id[name].public != key.public for name, key in before.items()):
+        """Replaces all keys."""
+        before = self._keys
+        self._keys = list({(key.id, key.der): key for key in keys}.values())
+        kept = {(key.id, key.der) for key in keys}
+        if any((key.id, key.der) not in kept for key in before):
             for listener in self.on_revoked:
                 listener()
 
+    def fetch_on_failure(self, fetch: Callable[[], Awaitable[object]], clock: Clock, source: str) -> None:
+        """Lets `verify` call `fetch`, which passes the present keys to `use`, or raises OSError or ValueError."""
+        self._shared_fetch = _SharedFetch(fetch, clock, source)
+
     def __contains__(self, key_id: object) -> bool:
-        return isinstance(key_id, str) and key_id in self._by_id
+        return any(key.id == key_id for key in self._keys)
 
     def __iter__(self) -> Iterator[VerifyingKey]:
-        return iter(self._by_id.values())
+        return iter(self._keys)
 
-    def candidates(self, key_id: object) -> list[VerifyingKey]:
-        """The key that a token names. All keys if it names none or an unknown one."""
-        found = self._by_id.get(key_id) if isinstance(key_id, str) else None
-        return [found] if found is not None else list(self._by_id.values())
+    async def verify(self, token: str, key_id: object, algorithm: str = "") -> Object | None:
+        """The claims of a token that one of the keys has signed, otherwise None. Without an `algorithm`, each key is
+        used with its own. The keys are fetched again after any failure, because a new key may have an old one's ID."""
+        claims = self._try_keys(token, key_id, algorithm)
+        if claims is None and self._shared_fetch is not None:
+            await self._shared_fetch.wait()
+            claims = self._try_keys(token, key_id, algorithm)
+        return claims
+
+    def _try_keys(self, token: str, key_id: object, algorithm: str) -> Object | None:
+        import jwt
+
+        candidates = [key for key in self._keys if key.id == key_id]
+        if not candidates and not (key_id and self._must_match_id):
+            candidates = self._keys
+        for key in candidates:
+            with suppress(jwt.PyJWTError, RecursionError, TypeError, ValueError):
+                claims: Object = jwt.decode(token, key.public, [algorithm or key.algorithm], options=_ONLY_SIGNATURE)
+                return claims
+        return None
+
+
+class _SharedFetch:
+    """One fetch at a time, for all who wait, and at most one in `FETCH_INTERVAL_S`."""
+
+    def __init__(self, fetch: Callable[[], Awaitable[object]], clock: Clock, source: str) -> None:
+        self._fetch = fetch
+        self._clock = clock
+        self._source = source
+        self._allowed_at_s = -math.inf
+        self._task: asyncio.Task[None] | None = None
+        self._logged_error = ""
+
+    async def wait(self) -> None:
+        if self._task is None or self._task.done():
+            self._task = asyncio.create_task(self._fetch_when_allowed(), name=f"keys of {self._source}")
+        await asyncio.shield(self._task)  # one client may disconnect while others still wait
+
+    async def _fetch_when_allowed(self) -> None:
+        # Waiting instead of giving up keeps other clients' bad tokens from getting a new, valid one rejected.
+        if (early_s := self._allowed_at_s - self._clock.monotonic()) > 0:
+            await self._clock.sleep(early_s)
+        self._allowed_at_s = self._clock.monotonic() + FETCH_INTERVAL_S
+        try:
+            await self._fetch()
+            self._logged_error = ""
+        except (OSError, ValueError) as error:
+            if str(error) != self._logged_error:
+                log.warning("cannot fetch the keys of %s, so the previous ones stay: %s", self._source, error)
+            self._logged_error = str(error)
 
 
 def read_signing_key(path: Path) -> SigningKey:

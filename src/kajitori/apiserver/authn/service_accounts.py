@@ -34,7 +34,7 @@ _CACHED_MAX = 4096
 _DELETION_LEEWAY_S = 60.0
 _LEGACY = "kubernetes.io/serviceaccount/"
 # Times and audiences are checked on every use, not only together with the signature.
-_ONLY_SIGNATURE: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False}
+
 _BOUND: dict[str, Resource] = {"pod": core.POD, "secret": core.SECRET, "node": core.NODE}
 _POD_NAME, _POD_UID = "authentication.kubernetes.io/pod-name", "authentication.kubernetes.io/pod-uid"
 NODE_NAME, _NODE_UID = "authentication.kubernetes.io/node-name", "authentication.kubernetes.io/node-uid"
@@ -244,15 +244,9 @@ class ServiceAccountAuthenticator:
             key_id = jwt.get_unverified_header(token).get("kid")
         except jwt.PyJWTError as error:
             raise Unauthorized() from error
-        if self._keys.find is not None and key_id not in self._keys:
-            await self._keys.find()
-        for key in self._keys.candidates(key_id):
-            try:
-                claims: Object = jwt.decode(token, key.public, algorithms=[key.algorithm], options=_ONLY_SIGNATURE)
-                return claims
-            except (jwt.PyJWTError, RecursionError):
-                continue
-        raise InvalidToken("go-jose/go-jose: error in cryptographic primitive")
+        if (claims := await self._keys.verify(token, key_id)) is None:
+            raise InvalidToken("go-jose/go-jose: error in cryptographic primitive")
+        return claims
 
     async def _bound_user(self, claims: Object) -> User:
         for bound in _bound_by(claims):

@@ -38,11 +38,11 @@ def id_tokens(issuers: Sequence[Any], audiences: Sequence[str], clock: Clock) ->
     """One authenticator for each `oidc.tokens.Issuer`."""
     found: list[TokenAuthenticator] = []
     if issuers:
-        from kajitori.apiserver.authn.oidc.keys import IssuerKeys, https_fetch
+        from kajitori.apiserver.authn.oidc.keys import https_download, issuer_keys
         from kajitori.apiserver.authn.oidc.tokens import IdTokens
 
         for issuer in issuers:
-            keys = IssuerKeys(issuer.url, issuer.discovery_url, https_fetch(issuer.ca, clock), clock)
+            keys = issuer_keys(issuer.url, issuer.discovery_url, https_download(issuer.ca, clock), clock)
             found.append(IdTokens(issuer, keys, audiences, clock))
     return found
 
@@ -152,7 +152,7 @@ def _extra_key(entry: Section) -> str:
     domain, slash, path = key.partition("/")
     if not slash or "." not in domain or not path or key != key.lower():
         raise entry.error("key", f"{key!r}: must be a lower-case path under a domain, like example.org/tenant")
-    if domain.endswith(("kubernetes.io", "k8s.io")):
+    if f".{domain}".endswith((".kubernetes.io", ".k8s.io")):
         raise entry.error("key", f"{key!r}: that domain is reserved; use your own")
     return key
 

@@ -7,8 +7,10 @@ dropped.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable
+from dataclasses import replace
 from pathlib import Path
 from typing import Generic, TypeVar
+from urllib.parse import urlsplit
 
 import orjson
 
@@ -16,7 +18,9 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.external.json_object import json_object
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_static_kubeconfig
+from kajitori.client.redirects import REDIRECTS_MAX, redirect_within_server, target_of
 from kajitori.client.transport import Transport, TransportSettings
+from kajitori.client.wire import WireResponse
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
@@ -39,7 +43,10 @@ class ReviewCaller:
         """Raises BadConfiguration."""
         try:
             settings = TransportSettings(connections=16, timeout_s=timeout_s)
-            self._transport = Transport(read_static_kubeconfig(path), clock, "kajitori-apiserver", settings)
+            access = read_static_kubeconfig(path)
+            self._url = access.server.rstrip("/")
+            without_path = replace(access, server=urlsplit(access.server)._replace(path="", query="").geturl())
+            self._transport = Transport(without_path, clock, "kajitori-apiserver", settings)
         except (KubeconfigError, ValueError, OSError) as error:
             text = str(error)
             raise BadConfiguration(text if str(path) in text else f"{path}: {text}") from error
@@ -52,8 +59,8 @@ class ReviewCaller:
             if attempt:
                 await self._clock.sleep(_PAUSE_S * attempt)
             try:
-                response = await self._transport.request("POST", "", body, {"Content-Type": "application/json"})
-            except Disconnected as error:
+                response = await self._send(body)
+            except (Disconnected, ValueError) as error:
                 failure = str(error)
                 continue
             if response.status in (200, 201):
@@ -62,6 +69,15 @@ class ReviewCaller:
             if response.status not in _AGAIN:
                 break
         raise RemoteError(failure)
+
+    async def _send(self, body: bytes) -> WireResponse:
+        """Follows redirects only within the server, because the credentials are for no other."""
+        url = self._url
+        for _ in range(REDIRECTS_MAX):
+            response = await self._transport.request("POST", target_of(url), body, {"Content-Type": "application/json"})
+            if not (url := redirect_within_server(url, response.status, response.headers)):
+                break
+        return response
 
     async def close(self) -> None:
         await self._transport.close()

@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-from contextlib import suppress
 from typing import Any
 
 import orjson
@@ -24,8 +23,6 @@ from kajitori.kit.exposition import Family
 log = logging.getLogger(__name__)
 
 _START_S, _CALL_S, _RETRY_S = 60.0, 10.0, 10.0
-_REFETCH_AFTER_S = 1.0
-"""Clients choose the key IDs in their tokens, so unknown ones cause at most one call in this time."""
 _KEY_ID_MAX = 1024
 
 
@@ -40,9 +37,9 @@ class ExternalSigner:
     def __init__(self, channel: rpc.Channel, keys: Keyring, lifetimes: TokenLifetimes, clock: Clock) -> None:
         self._channel, self._keys, self._lifetimes, self._clock = channel, keys, lifetimes, clock
         self._fetching = asyncio.Lock()
-        self._refetch_at_s = self._data_time_s = 0.0
+        self._data_time_s = 0.0
         self._follower: asyncio.Task[None] | None = None
-        keys.find = self._find
+        keys.fetch_on_failure(self._fetch, clock, source="the external signer")
         self.family = Family(
             "apiserver_externaljwt_fetch_keys_data_timestamp",
             "gauge",
@@ -105,12 +102,6 @@ class ExternalSigner:
             except ValueError as error:
                 log.warning("cannot refresh the external signer's keys, so the previous ones stay: %s", error)
                 refresh_s = _RETRY_S
-
-    async def _find(self) -> None:
-        if not self._fetching.locked() and self._clock.monotonic() >= self._refetch_at_s:
-            self._refetch_at_s = self._clock.monotonic() + _REFETCH_AFTER_S
-            with suppress(ValueError):  # `_follow` reports it
-                await self._fetch()
 
     async def _fetch(self) -> float:
         """Returns the seconds until the next fetch. Raises ValueError."""

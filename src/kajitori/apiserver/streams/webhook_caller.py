@@ -6,7 +6,6 @@
 | connections kept for later | `IDLE_MAX` | the one that was idle for longest is closed |
 """
 
-import zlib
 from collections.abc import Mapping
 from copy import copy
 from dataclasses import dataclass, field
@@ -23,17 +22,19 @@ from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.apiserver.streams.service_addresses import ServiceAddresses
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.apiserver.streams.webhook_rejections import rejection
-from kajitori.client.connection import Address, Connection, encode_head
+from kajitori.client.bodies import read_body
+from kajitori.client.connection import Address, encode_head
 from kajitori.client.credentials import Authorization, impersonation_headers, show_certificate
 from kajitori.client.idle_connections import IdleConnections
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.client.redirects import redirect_within_server, target_of
 from kajitori.kit.clock import Clock, within
 
 RESPONSE_BYTES_MAX = 3 << 20
 IDLE_MAX = 64
 ATTEMPTS_MAX = 10
-"""How often a request is repeated if the response has Retry-After."""
+"""How often a request is repeated if the response has Retry-After or redirects."""
 _BUSY = 429
 _HEADERS = {
     "user-agent": "kube-apiserver-admission",
@@ -46,8 +47,8 @@ _HEADERS = {
 class WebhookCaller:
     """Shared by all webhooks. `close` closes the idle connections.
 
-    Redirects are not followed, unlike upstream: a webhook must not choose further addresses for the API server to call,
-    because the API server can reach more than the webhook can (CVE-2020-8561).
+    Unlike upstream, it follows redirects only within the webhook's server. A webhook must not choose further addresses
+    for the API server to call, because the API server can reach more than the webhook can (CVE-2020-8561).
     """
 
     def __init__(self, objects: Objects, endpoints: ServiceEndpoints, clock: Clock) -> None:
@@ -96,6 +97,9 @@ class WebhookCaller:
     async def _ask(self, role: "_Role", address: Address, target: str, body: bytes) -> bytes:
         for attempt in range(ATTEMPTS_MAX + 1):
             status, headers, response = await self._post(role, address, target, body)
+            if moved := redirect_within_server(f"https://{_host_header(address)}{target}", status, headers):
+                target = target_of(moved)
+                continue
             pause_s = _pause_s(status, headers)
             if pause_s is None or attempt == ATTEMPTS_MAX:
                 break
@@ -111,14 +115,14 @@ class WebhookCaller:
         self, role: "_Role", address: Address, target: str, body: bytes
     ) -> tuple[int, dict[str, str], bytes]:
         body += b"\n"  # Go's encoder ends its output so
-        sent = {**role.impersonation, "host": address.server_name or str(address), **_HEADERS}
+        sent = {**role.impersonation, "host": _host_header(address), **_HEADERS}
         sent["content-length"] = str(len(body))
         if role.authorization is not None and (shown := role.authorization.current()):
             sent["authorization"] = shown
         head = encode_head("POST", target, sent)
         connection, status, headers = await self._idle.request(address, head, body, again=True)
         try:
-            response = _unpacked(await _read(connection), headers.get("content-encoding", ""))
+            response = await read_body(connection, headers, RESPONSE_BYTES_MAX)
         except BaseException:
             connection.close()
             raise
@@ -140,6 +144,11 @@ def _resolve(client_config: Object, addresses: ServiceAddresses) -> tuple[Addres
         return Address(*_target(client_config), addresses.context(bundle)), _path(urlsplit(url).path)
     reference = client_config["service"]
     return addresses.of_service(reference, bundle), _path(reference.get("path") or "")
+
+
+def _host_header(address: Address) -> str:
+    """The value of the Host header, from which a server builds the URLs of its redirects."""
+    return address.server_name or str(address)
 
 
 def _path(given: str) -> str:
@@ -168,31 +177,6 @@ def _shown(client_config: Object) -> str:
 def _whole_s(timeout_s: float) -> int:
     """The timeout as sent to the webhook, in whole seconds, rounded up."""
     return -int(-timeout_s // 1)
-
-
-async def _read(connection: Connection) -> bytes:
-    """The body. Raises Disconnected, ValueError for a response that is too long."""
-    pieces, size = [], 0
-    async for piece in connection.pieces():
-        pieces.append(piece)
-        size += len(piece)
-        if size > RESPONSE_BYTES_MAX:
-            raise ValueError(f"the response is longer than {RESPONSE_BYTES_MAX} bytes")
-    return b"".join(pieces)
-
-
-def _unpacked(body: bytes, encoding: str) -> bytes:
-    """The uncompressed body. Raises ValueError if it is too long or damaged."""
-    if encoding != "gzip":
-        return body
-    unpacker = zlib.decompressobj(zlib.MAX_WBITS | 16)
-    try:
-        whole = unpacker.decompress(body, RESPONSE_BYTES_MAX)
-    except zlib.error as error:
-        raise ValueError(f"cannot decompress the response: {error}") from None
-    if unpacker.unconsumed_tail:
-        raise ValueError(f"the response is longer than {RESPONSE_BYTES_MAX} bytes")
-    return whole
 
 
 def _pause_s(status: int, headers: dict[str, str]) -> int | None:

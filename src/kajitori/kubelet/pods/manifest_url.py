@@ -1,12 +1,12 @@
 """Static pods from a web page (`staticPodURL`): one Pod, or a list of them."""
 
-import asyncio
 import logging
 from collections.abc import Mapping
-from urllib.parse import urlsplit
 
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import YamlError, load_yaml
+from kajitori.client.fetch import Fetch, fetch_url
+from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, BadManifest, completed
 
 logger = logging.getLogger(__name__)
@@ -33,7 +33,7 @@ class ManifestUrl:
 
     async def refresh(self) -> None:
         try:
-            text = await asyncio.to_thread(self._fetch)
+            text = await self._fetch()
             if text != self._text:
                 self.pods, self._text = self._read(text), text
             self._complained = ""
@@ -42,30 +42,10 @@ class ManifestUrl:
                 logger.warning("static pods of %s: %s", self._url, why)
             self._complained = why
 
-    def _fetch(self) -> bytes:
-        from http.client import HTTPException
-        from urllib.request import BaseHandler, Request, build_opener
-
-        origin, headers = urlsplit(self._url)[:2], self._headers
-
-        class AddHeaders(BaseHandler):
-            """They may be credentials, so a redirect to another server does not get them."""
-
-            def http_request(self, request: Request) -> Request:
-                if urlsplit(request.full_url)[:2] == origin:
-                    for name, value in headers.items():
-                        request.add_unredirected_header(name, value)
-                return request
-
-            https_request = http_request
-
-        try:
-            with build_opener(AddHeaders).open(self._url, timeout=LIMIT_S) as response:
-                text: bytes = response.read(FILE_BYTES_MAX + 1)
-        except HTTPException as error:
-            raise OSError(f"invalid HTTP response: {error!r}") from None
-        if not text or len(text) > FILE_BYTES_MAX:
-            raise BadManifest("empty" if not text else f"larger than {FILE_BYTES_MAX} bytes")
+    async def _fetch(self) -> bytes:
+        request = Fetch(self._url, self._headers, bytes_max=FILE_BYTES_MAX, timeout_s=LIMIT_S)
+        if not (text := await fetch_url(request, SystemClock())):
+            raise BadManifest("empty")
         return text
 
     def _read(self, text: bytes) -> tuple[Object, ...]:

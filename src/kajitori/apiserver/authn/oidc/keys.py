@@ -1,102 +1,85 @@
-"""An issuer's public keys: discovered, cached, and fetched again when a token names an unknown one."""
+"""Fetches an issuer's public keys, through its discovery document."""
 
 from collections.abc import Awaitable, Callable
-from urllib.parse import urlsplit
+from contextlib import suppress
 
 import jwt
 
+from kajitori.api.meta import Object
+from kajitori.apiserver.authn.keyring import Keyring, VerifyingKey
 from kajitori.apiserver.external.json_object import json_object
-from kajitori.apiserver.external.remote import RemoteError
-from kajitori.client.interface import Disconnected
-from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.client.transport import Transport, TransportSettings
+from kajitori.client.fetch import Fetch, fetch_url
 from kajitori.kit.clock import Clock
 
-Fetch = Callable[[str], Awaitable[bytes]]
-"""Returns the body at an https URL. Raises RemoteError."""
+Download = Callable[[str], Awaitable[bytes]]
+"""Returns the body at an https URL. Raises OSError."""
 
 DISCOVERY = "/.well-known/openid-configuration"
-REFETCH_AFTER_S = 10.0
-"""The least time between two fetches. Clients choose the key ids in their tokens, so unknown ids must not cause more
-requests to the issuer."""
 _KEYS_MAX = 256
 
 
-def https_fetch(ca: bytes, clock: Clock) -> Fetch:
-    """Makes a function that fetches over TLS. `ca` is the trusted PEM bundle; empty uses the CA bundle of the
-    machine."""
-
-    async def fetch(url: str) -> bytes:
-        parts = urlsplit(url)
-        server = f"{parts.scheme}://{parts.netloc}"
-        transport: Transport | None = None
-        try:
-            access = ClusterAccess(server=server, certificate_authority=ca)
-            transport = Transport(access, clock, "kajitori-apiserver", TransportSettings(timeout_s=10.0))
-            target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
-            response = await transport.request("GET", target, b"", {})
-        except (Disconnected, ValueError, OSError) as error:
-            raise RemoteError(f"{url}: {error}") from error
-        finally:
-            if transport is not None:
-                await transport.close()
-        if response.status != 200:
-            raise RemoteError(f"{url} responded with {response.status}")
-        return response.body
-
-    return fetch
+def https_download(ca: bytes, clock: Clock) -> Download:
+    """`ca` is the trusted PEM bundle; if it is empty, the host's CAs are trusted."""
+    return lambda url: fetch_url(Fetch(url, cas=ca), clock)
 
 
-class IssuerKeys:
-    def __init__(self, issuer: str, discovery_url: str, fetch: Fetch, clock: Clock) -> None:
+def issuer_keys(issuer: str, discovery_url: str, download: Download, clock: Clock) -> Keyring:
+    """The issuer's keys. They are fetched for its first token."""
+    keys = Keyring((), must_match_id=True)
+    source = KeySource(issuer, discovery_url or issuer.rstrip("/") + DISCOVERY, download)
+
+    async def fetch() -> None:
+        keys.use(await source.fetch())
+
+    keys.fetch_on_failure(fetch, clock, source=issuer)
+    return keys
+
+
+class KeySource:
+    """Remembers the URL of the keys, and discovers it again when it stops working."""
+
+    def __init__(self, issuer: str, discovery_url: str, download: Download) -> None:
         self._issuer = issuer
-        self._discovery_url = discovery_url or issuer.rstrip("/") + DISCOVERY
-        self._fetch = fetch
-        self._clock = clock
-        self._keys: dict[str, jwt.PyJWK] = {}
-        self._fetched_s: float | None = None
+        self._discovery_url = discovery_url
+        self._download = download
+        self._keys_url = ""
 
-    async def candidates(self, key_id: str | None) -> list[jwt.PyJWK]:
-        """The keys that may have signed a token. Raises RemoteError if the issuer does not respond."""
-        found = self._known(key_id)
-        if found:
-            return found
-        now_s = self._clock.monotonic()
-        if self._fetched_s is not None and now_s - self._fetched_s < REFETCH_AFTER_S:
-            return []
-        self._fetched_s = now_s
-        self._keys = await self._read()
-        return self._known(key_id)
+    async def fetch(self) -> list[VerifyingKey]:
+        """Raises OSError and ValueError."""
+        if self._keys_url:
+            with suppress(OSError, ValueError):
+                return await _fetch_keys(self._keys_url, self._download)
+        self._keys_url = await self._discover()
+        return await _fetch_keys(self._keys_url, self._download)
 
-    def _known(self, key_id: str | None) -> list[jwt.PyJWK]:
-        if key_id is None:
-            return list(self._keys.values())
-        found = self._keys.get(key_id)
-        return [found] if found is not None else []
-
-    async def _read(self) -> dict[str, jwt.PyJWK]:
-        document = _object(await self._fetch(self._discovery_url), self._discovery_url)
-        if document.get("issuer") != self._issuer:
-            raise RemoteError(f"{self._discovery_url} names another issuer: {document.get('issuer')!r}")
-        url = document.get("jwks_uri")
+    async def _discover(self) -> str:
+        discovery = await _document(self._discovery_url, self._download)
+        if discovery.get("issuer") != self._issuer:
+            raise ValueError(f"{self._discovery_url} names another issuer: {discovery.get('issuer')!r}")
+        url = discovery.get("jwks_uri")
         if not isinstance(url, str) or not url.startswith("https://"):
-            raise RemoteError(f"{self._discovery_url} has no https jwks_uri")
-        keys: dict[str, jwt.PyJWK] = {}
-        listed = _object(await self._fetch(url), url).get("keys")
-        for number, entry in enumerate(listed[:_KEYS_MAX] if isinstance(listed, list) else []):
-            if not isinstance(entry, dict) or entry.get("use", "sig") != "sig" or entry.get("kty") == "oct":
-                continue
-            try:
-                keys[str(entry.get("kid") or f"#{number}")] = jwt.PyJWK(entry)
-            except (jwt.PyJWTError, ValueError, TypeError):
-                continue  # a kind of key that no accepted algorithm uses
-        if not keys:
-            raise RemoteError(f"{url} lists no usable key")
-        return keys
+            raise ValueError(f"{self._discovery_url} has no https jwks_uri")
+        return url
 
 
-def _object(body: bytes, url: str) -> dict[str, object]:
+async def _fetch_keys(url: str, download: Download) -> list[VerifyingKey]:
+    listed = (await _document(url, download)).get("keys")
+    keys = []
+    for entry in listed[:_KEYS_MAX] if isinstance(listed, list) else []:
+        if not isinstance(entry, dict) or entry.get("use", "sig") != "sig":
+            continue
+        try:
+            keys.append(VerifyingKey(jwt.PyJWK(entry).key, str(entry.get("kid") or "")))
+        except (jwt.PyJWTError, ValueError, TypeError):
+            continue  # a kind of key that no accepted algorithm uses
+    if not keys:
+        raise ValueError(f"{url} lists no usable key")
+    return keys
+
+
+async def _document(url: str, download: Download) -> Object:
+    body = await download(url)
     try:
         return json_object(body)
     except ValueError as error:
-        raise RemoteError(f"{url}: {error}") from error
+        raise ValueError(f"{url}: {error}") from error

@@ -10,9 +10,8 @@ import jwt
 from kajitori.api.errors import Unauthorized
 from kajitori.api.meta import Object
 from kajitori.apiserver.authn.chain import Found
+from kajitori.apiserver.authn.keyring import Keyring
 from kajitori.apiserver.authn.oidc.claims import ClaimRejected, Mappings, user_of
-from kajitori.apiserver.authn.oidc.keys import IssuerKeys
-from kajitori.apiserver.external.remote import RemoteError
 from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)
@@ -21,7 +20,6 @@ ALGORITHMS = ("RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS
 _EARLY_S = 300.0
 """How far the issuer's clock may be ahead of ours when a token's start of validity is checked. Upstream's value."""
 _UNVERIFIED: Any = {"verify_signature": False}
-_ONLY_SIGNATURE: Any = {f"verify_{claim}": False for claim in ("aud", "exp", "nbf", "iat", "jti")}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,7 +37,7 @@ class Issuer:
 class IdTokens:
     """Authenticates ID tokens. `audiences` are this server's own."""
 
-    def __init__(self, issuer: Issuer, keys: IssuerKeys, audiences: Sequence[str], clock: Clock) -> None:
+    def __init__(self, issuer: Issuer, keys: Keyring, audiences: Sequence[str], clock: Clock) -> None:
         self._issuer = issuer
         self._keys = keys
         self._audiences = tuple(audiences)
@@ -58,7 +56,7 @@ class IdTokens:
             claims = await self._verified(token, header)
             self._check(claims)
             user = user_of(claims, self._issuer.mappings)
-        except (ClaimRejected, RemoteError) as error:
+        except ClaimRejected as error:
             log.info("rejected a token from %s: %s", self._issuer.url, error)
             raise Unauthorized() from error
         shared = tuple(a for a in audiences if a in self._audiences) if audiences else self._audiences
@@ -70,13 +68,9 @@ class IdTokens:
         algorithm, key_id = header.get("alg"), header.get("kid")
         if algorithm not in self._issuer.algorithms:
             raise ClaimRejected(f"signed with {algorithm}")
-        for key in await self._keys.candidates(key_id if isinstance(key_id, str) else None):
-            try:
-                claims: Object = jwt.decode(token, key.key, algorithms=[algorithm], options=_ONLY_SIGNATURE)
-                return claims
-            except (jwt.PyJWTError, TypeError, ValueError):
-                continue
-        raise ClaimRejected("it is not signed by any key of the issuer")
+        if (claims := await self._keys.verify(token, key_id, algorithm)) is None:
+            raise ClaimRejected("it is not signed by any key of the issuer")
+        return claims
 
     def _check(self, claims: Object) -> None:
         now_s = self._clock.now()

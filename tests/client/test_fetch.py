@@ -1,0 +1,89 @@
+"""Fetching a URL from awkward servers, and where its credentials may go."""
+
+import asyncio
+
+import orjson
+import pytest
+
+from kajitori.client.fetch import REDIRECTS_MAX, Fetch, FetchError, fetch_url, fetch_url_blocking
+from kajitori.kit.clock import VirtualClock
+from tools.harness.awkward_peers import HABITS, Peer, Redirect
+from tools.harness.certificate_forms import ca, signed_by
+
+pytestmark = pytest.mark.anyio
+SETUP = signed_by(ca())
+LOGIN = {"X-Token": "secret"}
+FAILURES = {
+    "looping": f"stopped after {REDIRECTS_MAX} redirects",
+    "oversized": "longer than 1048576 bytes",
+    "truncated": "closed the connection|reset",
+    "busy": "responded with 429",
+    "http2": "closed the connection|reset|Broken pipe",
+}
+
+
+def echo(request):
+    return {"method": request.method, "token": request.headers.get("x-token"), "body": request.body.decode()}
+
+
+async def fetch(url, **options):
+    return orjson.loads(await fetch_url(Fetch(url, cas=SETUP.bundle, **options), VirtualClock()))
+
+
+@pytest.mark.parametrize("habit", [each for each in HABITS if each not in (*FAILURES, "hanging", "slow")])
+async def test_the_document_arrives_from_an_awkward_server(habit):
+    with Peer(lambda request: {"path": request.path}, SETUP, habit) as peer:
+        assert await fetch(f"{peer.url}/a b?c=d#e") == {"path": "/a%20b?c=d"}
+
+
+@pytest.mark.parametrize("habit", FAILURES)
+async def test_a_broken_server_is_reported_without_the_password(habit):
+    with Peer(echo, SETUP, habit) as peer, pytest.raises(FetchError, match=FAILURES[habit]) as caught:
+        await fetch(peer.url.replace("//", "//jane:secret@"))
+    assert peer.url in str(caught.value) and "secret" not in str(caught.value)
+
+
+async def test_a_hanging_server_is_given_up():
+    clock = VirtualClock()
+    with Peer(echo, habit="hanging") as peer:
+        fetching = asyncio.ensure_future(fetch_url(Fetch(peer.url), clock))
+        await clock.advance(10)
+        with pytest.raises(FetchError, match="no complete response within 10 s"):
+            await fetching
+
+
+@pytest.mark.parametrize(("status", "method", "body"), [(302, "GET", ""), (303, "GET", ""), (308, "POST", "form")])
+async def test_a_redirect_within_the_server_keeps_the_credentials(status, method, body):
+    with Peer(lambda request: echo(request) if request.path == "/new" else Redirect("new", status), SETUP) as peer:
+        found = await fetch(f"{peer.url}/old", headers=LOGIN, body=b"form")
+    assert found == {"method": method, "token": "secret", "body": body}
+
+
+async def test_no_credential_follows_a_redirect_to_another_server():
+    with Peer(echo, SETUP) as other, Peer(lambda _: Redirect(other.url, 307), SETUP) as peer:
+        with pytest.raises(FetchError, match="credentials are not for that server"):
+            await fetch(peer.url, body=b"refresh_token=secret")
+        assert other.requests == []
+        await fetch(peer.url.replace("//", "//jane:secret@"), headers=LOGIN)
+        assert {"authorization", "x-token"} <= peer.requests[-1].headers.keys()
+        assert not {"authorization", "x-token"} & other.requests[-1].headers.keys()
+
+
+async def test_a_redirect_may_neither_leave_tls_nor_lead_to_an_untrusted_server():
+    with Peer(echo) as plain, Peer(echo, signed_by(ca())) as untrusted:
+        for other, reason in ((plain, "is not https"), (untrusted, "unknown authority")):
+            with Peer(lambda _, url=other.url: Redirect(url), SETUP) as peer, pytest.raises(FetchError, match=reason):
+                await fetch(peer.url)
+            assert other.requests == []
+
+
+async def test_a_proxy_gets_the_whole_url_of_a_plain_request(monkeypatch):
+    with Peer(lambda request: [request.path, request.headers["proxy-authorization"]]) as proxy:
+        monkeypatch.setenv("HTTP_PROXY", proxy.url.replace("//", "//a:b@"))
+        monkeypatch.setenv("NO_PROXY", "other.invalid")
+        assert await fetch("http://pods.invalid/list") == ["http://pods.invalid/list", "Basic YTpi"]
+
+
+async def test_blocking_code_can_fetch_although_its_thread_has_an_event_loop():
+    with Peer(lambda _: 7) as peer:
+        assert fetch_url_blocking(Fetch(peer.url)) == b"7"
