@@ -32,6 +32,7 @@ async def host(tmp_path, monkeypatch):
         has_cgroups=False,
     )
     host = SimpleNamespace(config=config, daemon=Containerd(config, SystemClock()), runtime=AsyncMock())
+    stub(monkeypatch, containerd, "program_version", (1, 6))
     host.version = stub(monkeypatch, containerd, "major_version", 1)
     host.runtime.image.side_effect = lambda name: (
         Mock(tags=[PAUSE_ALIAS]) if name and (tmp_path / "imported").exists() else None

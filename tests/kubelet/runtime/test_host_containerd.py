@@ -66,3 +66,17 @@ def test_imports_take_precedence_and_broken_files_are_ignored(tmp_path):
     more = f'[plugins."{CRI}".registry]\nheaders.a = ["new"]'
     found = cri(tmp_path, config=main, more=more, odd="plugins = 3", wrong="[")
     assert found["registry"]["headers"] == {"a": ["new"]}
+
+
+@pytest.mark.parametrize(
+    ("version", "plugins", "has_deprecated"),
+    [((1, 6), "bin_dir", True), ((2, 0), "bin_dir", True), ((2, 1), "bin_dirs", True), ((2, 4), "bin_dirs", False)],
+)
+def test_each_version_gets_only_settings_that_it_has(tmp_path, version, plugins, has_deprecated):
+    (tmp_path / "config.toml").write_text(
+        f'version = 2\n[plugins."{CRI}".registry.configs."a.test".auth]\nusername = "u"'
+    )
+    config = replace(USUAL, host_config=tmp_path / "config.toml")
+    found = tomllib.loads(config_toml(config, HostTraits(True, "native"), version))["plugins"][CRI]
+    assert found["cni"].keys() & {"bin_dir", "bin_dirs"} == {plugins}
+    assert ("configs" in found["registry"], "enable_cdi" in found) == (has_deprecated, has_deprecated)

@@ -2,7 +2,6 @@
 
 import logging
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 
 from kajitori.api.errors import StatusError
@@ -19,6 +18,7 @@ from kajitori.kubelet.images.pull_limiter import PullLimiter, pulls_at_once
 from kajitori.kubelet.images.pull_records import PullRecords
 from kajitori.kubelet.metrics import AgentMetrics, image_size
 from kajitori.kubelet.object_source import ObjectSource
+from kajitori.kubelet.runtime.containerd_config import DEPRECATED_UNTIL
 from kajitori.kubelet.runtime.credential_providers import CredentialProviders
 from kajitori.kubelet.runtime.credentials import (
     BadCredentials,
@@ -27,9 +27,11 @@ from kajitori.kubelet.runtime.credentials import (
     read_node_places,
     secret_places,
 )
+from kajitori.kubelet.runtime.ctr import program_version
 from kajitori.kubelet.runtime.interface import ImageRecord, Runtime, RuntimeFailure
 from kajitori.kubelet.runtime.registries.hosts_files import write_hosts_files
-from kajitori.kubelet.runtime.registries.model import BadRegistry, logins_for
+from kajitori.kubelet.runtime.registries.model import BadRegistry
+from kajitori.kubelet.runtime.registries.pull_attempts import plan_attempts
 
 logger = logging.getLogger(__name__)
 
@@ -220,16 +222,14 @@ class Images:
         return self._plan_attempts(repository, found, provided)
 
     def _plan_attempts(self, repository: str, secrets: Sequence[Places], provided: Places) -> Attempts:
-        """In the order of the hosts, so that a mirror that needs a login is not skipped."""
-        registries = self._config.containerd.registries()
+        containerd = self._config.containerd
         own = read_node_places(self._config.login_files, logger.warning)
-        attempts: list[Credential | None] = []
-        with suppress(BadRegistry):  # the pull reports it
-            for endpoint in registries.endpoints(repository.partition("/")[0]):
-                attempts += logins_for(endpoint, repository, secrets, own, provided)
-                if logins_for(endpoint, repository, (), registries.logins):
-                    attempts.append(None)
-        return list(dict.fromkeys(attempts)) or [None]
+        registries = containerd.registries()
+        has_logins = bool(registries.logins) and program_version(containerd.binary) < DEPRECATED_UNTIL
+        try:
+            return plan_attempts(repository, registries, secrets, own, provided, containerd_has_logins=has_logins)
+        except BadRegistry:  # the pull reports it
+            return [None]
 
     def _update_hosts_files(self, name: str) -> None:
         """Raises RuntimeFailure: without its settings, a pull could bypass a mirror."""

@@ -27,7 +27,7 @@ from kajitori.kubelet.runtime.containerd_config import (
     sandbox_setting,
     snapshotter_file,
 )
-from kajitori.kubelet.runtime.ctr import ctr_command, major_version
+from kajitori.kubelet.runtime.ctr import ctr_command, major_version, program_version
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure, RuntimeUnavailable
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, host_architecture, pause_archive, sandbox_image
 from kajitori.kubelet.runtime.registries.hosts_files import write_hosts_files
@@ -97,7 +97,7 @@ class Containerd:
             directory.mkdir(parents=True, exist_ok=True)
         traits = read_host_traits(config.root.resolve())
         write_hosts_files(config.hosts_directory, config.registries())
-        replace_file(config.config_file, config_toml(config, traits).encode())
+        replace_file(config.config_file, config_toml(config, traits, program_version(config.binary)).encode())
         replace_file(snapshotter_file(config.socket), traits.snapshotter.encode())
         command = [config.binary, "--config", str(config.config_file), "--log-level", "warn"]
         with config.log_file.open("ab") as log:

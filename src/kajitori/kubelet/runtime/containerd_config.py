@@ -19,6 +19,9 @@ OWN_RUNTIME = "runc"
 CRI = 'plugins."io.containerd.grpc.v1.cri"'
 CRI_NAMESPACE = "k8s.io"
 """The containerd namespace in which CRI keeps images and containers."""
+BIN_DIRS_SINCE = (2, 1)
+DEPRECATED_UNTIL = (2, 4)
+"""From this version on, containerd has no logins in its configuration, and no setting for CDI, which is always on."""
 OVERLAY_ON_ITSELF = ("overlay", "fuse.fuse-overlayfs")
 
 
@@ -129,22 +132,25 @@ def sandbox_setting() -> str:
     return f'  sandbox_image = "{sandbox_image()}"'
 
 
-def _registry_table(config: ContainerdConfig, of_host: Table) -> Table:
+def _registry_table(config: ContainerdConfig, of_host: Table, version: tuple[int, int]) -> Table:
     """Mirrors and TLS settings are in the `hosts.toml` files, and containerd rejects them here beside those."""
+    hosts = {"config_path": str(config.hosts_directory)}
     found = {name: value for name, value in of_host.items() if name not in ("mirrors", "configs")}
+    if version >= DEPRECATED_UNTIL:  # the kubelet sends these logins itself
+        return {name: value for name, value in found.items() if name != "auths"} | hosts
     with suppress(AttributeError):  # each pull reports a malformed table
         if logins := {
             host: {"auth": each["auth"]} for host, each in of_host.get("configs", {}).items() if each.get("auth")
         }:
             found["configs"] = logins
-    return found | {"config_path": str(config.hosts_directory)}
+    return found | hosts
 
 
-def config_toml(config: ContainerdConfig, traits: HostTraits) -> str:
-    """Version 2 of the configuration, which containerd 1.6 and later read."""
+def config_toml(config: ContainerdConfig, traits: HostTraits, version: tuple[int, int] = (1, 6)) -> str:
+    """Version 2 of the configuration, which containerd 1.6 and later read, with the settings of this `version`."""
     host = read_host_containerd(config.host_config, OWN_RUNTIME, systemd_cgroups=config.systemd_cgroups)
     tables = {f'{CRI}.containerd.runtimes."{name}"': runtime for name, runtime in host.runtimes.items()}
-    tables[f"{CRI}.registry"] = _registry_table(config, host.registry)
+    tables[f"{CRI}.registry"] = _registry_table(config, host.registry, version)
     added = "\n".join(line for place, table in tables.items() for line in toml_tables(place, table))
 
     if traits.snapshotter != "overlayfs":
@@ -158,6 +164,9 @@ def config_toml(config: ContainerdConfig, traits: HostTraits) -> str:
     def quoted(value: object) -> str:
         return json.dumps(str(value))
 
+    plugins = quoted(config.cni_bin_dir)
+    plugins_setting = f"bin_dirs = [{plugins}]" if version >= BIN_DIRS_SINCE else f"bin_dir = {plugins}"
+    cdi_setting = "" if version >= DEPRECATED_UNTIL else "enable_cdi = true"
     return f"""version = 2
 root = {quoted(config.data)}
 state = {quoted(config.run_state)}
@@ -189,11 +198,11 @@ disabled_plugins = [
   device_ownership_from_security_context = false
   max_container_log_line_size = 16384
   # For CDI specs that the node agent cannot apply itself; containerd 1.6 ignores both.
-  enable_cdi = true
+  {cdi_setting}
   cdi_spec_dirs = [{quoted(STATIC_CDI_DIR)}, {quoted(config.cdi_dir)}]
 
   [plugins."io.containerd.grpc.v1.cri".cni]
-    bin_dir = {quoted(config.cni_bin_dir)}
+    {plugins_setting}
     conf_dir = {quoted(config.cni_conf_dir)}
     max_conf_num = 1
     ip_pref = "cni"

@@ -39,7 +39,7 @@ class Credential:
     origin: Origin | None = None
     """None for the node's own credentials, which every pod may use."""
     server: str = ""
-    """The only host that gets it. `logins_for` sets this."""
+    """The only host that gets it. If it is empty, every host that takes part in the pull does."""
 
     @property
     def digest(self) -> str:

@@ -256,8 +256,8 @@ class CriRuntime:
 
     async def _pull(self, name: str, credential: Credential | None) -> str:
         auth = None
-        if credential:  # without an address, containerd would send it to every mirror
-            address = f"https://{credential.server}"
+        if credential:
+            address = f"https://{credential.server}" if credential.server else ""
             auth = pb.AuthConfig(username=credential.username, password=credential.password, server_address=address)
         request = pb.PullImageRequest(image=pb.ImageSpec(image=name), auth=auth)
         try:

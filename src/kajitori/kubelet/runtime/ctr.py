@@ -11,14 +11,18 @@ from kajitori.kubelet.runtime.pause_image import host_architecture
 
 
 @functools.cache
-def major_version(program: str) -> int:
-    """The major version of `containerd` or `ctr`; 0 if it is unknown."""
+def program_version(program: str) -> tuple[int, int]:
+    """The major and minor version of `containerd` or `ctr`; zeros if it is unknown."""
     try:
         output = subprocess.run([program, "--version"], capture_output=True, text=True, timeout=60).stdout
     except (OSError, subprocess.SubprocessError):
-        return 0
-    match = re.search(r"\sv?(\d+)\.\d+", output)
-    return int(match[1]) if match else 0
+        return 0, 0
+    match = re.search(r"\sv?(\d+)\.(\d+)", output)
+    return (int(match[1]), int(match[2])) if match else (0, 0)
+
+
+def major_version(program: str) -> int:
+    return program_version(program)[0]
 
 
 def own_platform() -> str:
