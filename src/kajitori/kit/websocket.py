@@ -10,7 +10,7 @@ from wsproto.utilities import generate_accept_token
 from kajitori.kit.http_parser import encode_head
 
 MESSAGE_BYTES_MAX = 1 << 20
-"""Longer messages are rejected (1009)."""
+"""`receive` rejects longer messages (1009). `receive_pieces` has no limit, because it holds nothing."""
 NORMAL, PROTOCOL_ERROR, TOO_BIG, INTERNAL_ERROR = 1000, 1002, 1009, 1011
 
 
@@ -62,17 +62,22 @@ class WebSocket:
 
     def receive(self, data: bytes) -> Iterator[bytes]:
         """Complete messages, text or binary. Raises WebSocketError."""
+        for piece, is_last in self.receive_pieces(data):
+            self._message += piece
+            if len(self._message) > MESSAGE_BYTES_MAX:
+                raise WebSocketError(TOO_BIG, f"a message is longer than {MESSAGE_BYTES_MAX} bytes")
+            if is_last:
+                message, self._message = bytes(self._message), bytearray()
+                yield message
+
+    def receive_pieces(self, data: bytes) -> Iterator[tuple[bytes, bool]]:
+        """The pieces of messages as they arrive, each with whether it ends its message. Raises WebSocketError."""
         if self.closed:
             return
         self._connection.receive_data(data)
         for event in self._connection.events():
             if isinstance(event, BytesMessage | TextMessage):
-                self._message += event.data.encode() if isinstance(event.data, str) else event.data
-                if len(self._message) > MESSAGE_BYTES_MAX:
-                    raise WebSocketError(TOO_BIG, f"a message is longer than {MESSAGE_BYTES_MAX} bytes")
-                if event.message_finished:
-                    message, self._message = bytes(self._message), bytearray()
-                    yield message
+                yield event.data.encode() if isinstance(event.data, str) else bytes(event.data), event.message_finished
             elif isinstance(event, Ping):
                 self.replies += self._connection.send(event.response())
             elif isinstance(event, CloseConnection):

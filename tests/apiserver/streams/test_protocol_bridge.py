@@ -125,3 +125,15 @@ def test_arbitrary_input_from_either_side_causes_no_crash(pieces):
             break
     wire.backend_ended()
     assert wire.over
+
+
+def test_a_message_of_32_mib_is_passed_on_as_it_arrives_and_the_next_has_its_own_channel():
+    wire, _ = begun("stdin", "stdout")
+    piece = bytes(1 << 20)
+    wire.from_client(b"\x82\xff" + (32 * len(piece) + 1).to_bytes(8) + bytes(4) + b"\0")
+    for _ in range(32):
+        wire.from_client(piece)
+        assert wire.to_backend == SpdySession.data(STDIN, piece)
+        wire.to_backend.clear()
+    wire.from_client(said(b"\xff\0"))
+    assert (wire.to_backend, wire.over) == (SpdySession.data(STDIN, b"", ended=True), False)

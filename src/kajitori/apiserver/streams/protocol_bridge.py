@@ -52,6 +52,8 @@ class RemoteCommand:
         self._channels = {stream: channel for channel, stream in self._streams.items()}
         self._running = {channel for channel in (_STDOUT, _STDERR, _ERROR) if channel in self._streams}
         self._writable = {channel for channel in (_STDIN, _RESIZE) if channel in self._streams}
+        self._receiving: int | None = None
+        """The channel of the client's unfinished message, which its first byte names."""
         self._end_known = False
         """Whether the error stream has reported the command's result; runtimes reset their streams after that."""
         # The first message is empty. It notifies the client that its command has begun.
@@ -59,22 +61,27 @@ class RemoteCommand:
 
     def from_client(self, data: bytes) -> None:
         try:
-            for message in self._socket.receive(data):
-                if message:
-                    self._handle_message(message[0], message[1:])
+            # Clients send a whole file as one message, so it is passed on as it arrives.
+            for piece, is_last in self._socket.receive_pieces(data):
+                if piece and self._receiving is None:
+                    self._receiving, piece = piece[0], piece[1:]
+                if piece and self._receiving is not None:
+                    self._handle_payload(self._receiving, piece)
+                if is_last:
+                    self._receiving = None
         except WebSocketError as error:
             self._end(error.code, str(error))
         self.to_client += self._socket.replies
         self._socket.replies.clear()
         self.over = self.over or self._socket.closed
 
-    def _handle_message(self, channel: int, payload: bytes) -> None:
+    def _handle_payload(self, channel: int, payload: bytes) -> None:
         if channel == _CLOSE:
-            closed = payload[0] if payload else _CLOSE
+            closed = payload[0]
             if closed in self._writable:
                 self._writable.discard(closed)
                 self.to_backend += self._spdy.data(self._streams[closed], b"", ended=True)
-        elif channel in self._writable and payload:
+        elif channel in self._writable:
             self.to_backend += self._spdy.data(self._streams[channel], payload)
 
     def from_backend(self, data: bytes) -> None:
@@ -131,8 +138,8 @@ class Tunnel:
 
     def from_client(self, data: bytes) -> None:
         try:
-            for message in self._socket.receive(data):
-                self.to_backend += message
+            for piece, _ in self._socket.receive_pieces(data):
+                self.to_backend += piece
         except WebSocketError as error:
             self.to_client += self._socket.close(error.code, str(error))
             self.over = True
