@@ -107,3 +107,5 @@ SIGNER_CLIENT = "kubernetes.io/kube-apiserver-client"
 SIGNER_KUBELET_CLIENT = "kubernetes.io/kube-apiserver-client-kubelet"
 SIGNER_KUBELET_SERVING = "kubernetes.io/kubelet-serving"
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
+
+ANNOTATION_SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"

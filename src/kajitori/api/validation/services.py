@@ -2,6 +2,7 @@
 
 import ipaddress
 from collections.abc import Container
+from itertools import chain
 
 from kajitori.api.field_errors import (
     FieldError,
@@ -36,6 +37,7 @@ from kajitori.api.validation.checks import (
     when_present,
 )
 from kajitori.api.validation.service_addresses import change_errors, is_headless
+from kajitori.api.well_known import ANNOTATION_SOURCE_RANGES
 
 _PROTOCOLS = ("SCTP", "TCP", "UDP")
 _TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
@@ -45,7 +47,7 @@ _ENDPOINTS_MAX, _ADDRESSES_MAX, _PORTS_MAX = 1000, 100, 20_000
 
 
 def validate_service(service: Object) -> list[FieldError]:
-    return first_errors(_service(service.get("spec") or {}))
+    return first_errors(chain(_service(service.get("spec") or {}), _annotated_source_ranges(service, {})))
 
 
 def _service(spec: Object) -> Errors:
@@ -155,6 +157,26 @@ def _distinct_ports(spec: Object) -> Errors:
         seen.add(key)
 
 
+def _annotated_source_ranges(service: Object, old: Object) -> Errors:
+    """The annotation counts only without the field. A value that is already stored is not checked again."""
+    spec, text = service.get("spec") or {}, _source_ranges_annotation(service)
+    if text is None or spec.get("loadBalancerSourceRanges"):
+        return
+    path = f"metadata.annotations[{ANNOTATION_SOURCE_RANGES}]"
+    is_stored = text == _source_ranges_annotation(old)
+    # Earlier releases stored it on any type, and such a Service must still be able to lose its finalizers.
+    was_tolerated = is_stored and old["spec"].get("type") != "LoadBalancer"
+    if spec.get("type") != "LoadBalancer" and not was_tolerated:
+        yield forbidden(path, "may only be used when `type` is 'LoadBalancer'")
+    if text.strip() and not is_stored:
+        for block in map(str.strip, text.split(",")):
+            yield from must(path, block, legacy_cidr_errors(block))
+
+
+def _source_ranges_annotation(service: Object) -> str | None:
+    return ((service.get("metadata") or {}).get("annotations") or {}).get(ANNOTATION_SOURCE_RANGES)
+
+
 def _load_balancer(spec: Object, kind: str) -> Errors:
     if spec.get("loadBalancerSourceRanges") and kind != "LoadBalancer":
         yield forbidden("spec.LoadBalancerSourceRanges", "may only be used when `type` is 'LoadBalancer'")
@@ -206,7 +228,7 @@ def revalidate_service(new: Object, old: Object) -> list[FieldError]:
         balancer, was_class = new["spec"].get("loadBalancerClass"), old["spec"].get("loadBalancerClass")
         if balancer != was_class:
             errors.append(invalid("spec.loadBalancerClass", balancer, "may not change once set"))
-    return [*errors, *first_errors(_service(new["spec"]))]
+    return [*errors, *first_errors(chain(_service(new["spec"]), _annotated_source_ranges(new, old)))]
 
 
 def _usable_address(path: str, text: str) -> Errors:

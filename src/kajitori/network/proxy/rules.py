@@ -17,6 +17,7 @@ from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any
 
 from kajitori.api.meta import Object, annotations_of, key_of, labels_of
+from kajitori.api.well_known import ANNOTATION_SOURCE_RANGES
 from kajitori.kit.addresses import Network, with_port
 from kajitori.network.family import IPV4, IPFamily, collapsed, within
 from kajitori.network.kernel.tables.ruleset import Ruleset, difference, merge
@@ -40,7 +41,6 @@ from kajitori.network.proxy.table import (
 )
 from kajitori.network.sync.service_slices import slices_by_service
 
-SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 DEFAULT_AFFINITY_S = 10800
 
@@ -317,7 +317,7 @@ def _external(port: _Port, local: str) -> tuple[str, ...]:
 
 def _source_ranges(service: Object) -> list[str] | None:
     """The clients of a load balancer; None for all. The annotation counts only without the field."""
-    annotated = annotations_of(service).get(SOURCE_RANGES, "").strip()
+    annotated = annotations_of(service).get(ANNOTATION_SOURCE_RANGES, "").strip()
     texts = service["spec"].get("loadBalancerSourceRanges") or (annotated.split(",") if annotated else None)
     if texts is None:
         return None
