@@ -1,9 +1,9 @@
-"""python -m tools.compare api|dns|drain|ingress|kubectl|node|playground|programs|scheduler [OPTIONS]"""
+"""python -m tools.compare api|dns|drain|ingress|kubectl|node|peers|playground|programs|scheduler [OPTIONS]"""
 
 import importlib
 import sys
 
-SUBJECTS = ("api", "dns", "drain", "ingress", "kubectl", "node", "playground", "programs", "scheduler")
+SUBJECTS = ("api", "dns", "drain", "ingress", "kubectl", "node", "peers", "playground", "programs", "scheduler")
 
 
 def main(argv: list[str]) -> int:

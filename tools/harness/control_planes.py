@@ -97,7 +97,8 @@ def upstream(
         processes: dict[str, subprocess.Popen[bytes]] = {}
 
         def start(name: str, options: Mapping[str, object]) -> None:
-            command = [str(programs / name), *(f"--{option}={value}" for option, value in options.items())]
+            flags = [f"--{option}={value}" for option, value in options.items() if value is not None]
+            command = [str(programs / name), *flags]
             with (folder / f"{name}.log").open("wb") as log:
                 processes[name] = ends.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
             ends.callback(processes[name].kill)
