@@ -149,7 +149,9 @@ def policy(*, pod_groups: bool = False) -> Iterator[tuple[Resource, Object]]:
     for name, (subject, rules) in _WHY_ROLES.items():
         table["clusterRoles"][name] = {"rules": list(rules)}
         table["clusterRoleBindings"][name] = {"role": name, "subjects": [subject]}
-    table["clusterRoles"]["system:aggregated-metrics-reader"] = _METRICS_READER
+    # The first name is also in metrics-server's manifest, so deleting that manifest takes this role with it.
+    for name in ("system:aggregated-metrics-reader", "system:kajitori:metrics-reader"):
+        table["clusterRoles"][name] = _METRICS_READER
     table["clusterRoles"][_LOCAL_PATH] = {"rules": list(_LOCAL_PATH_RULES)}
     table["clusterRoleBindings"][_LOCAL_PATH] = {"role": _LOCAL_PATH, "subjects": ["Group system:nodes"]}
     enforcing = ["Group system:nodes", "User system:kube-proxy"]

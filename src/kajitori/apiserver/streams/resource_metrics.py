@@ -1,19 +1,26 @@
 """metrics.k8s.io/v1beta1: the current resource usage of nodes and pods, for `kubectl top` and autoscalers."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from functools import partial, reduce
 
-from kajitori.api.errors import NotFound, ServiceUnavailable
+import orjson
+
+from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import node_name
-from kajitori.api.resource import Resource
-from kajitori.api.selectors import LabelSelector, parse_label_selector
+from kajitori.api.resource import Column, Resource
+from kajitori.api.selectors import LabelSelector, parse_field_selector, parse_label_selector
 from kajitori.api.selectors.indexes import LabelIndex
 from kajitori.api.times import timestamp
+from kajitori.api.values import quantity
 from kajitori.apiserver.requests.interfaces import Objects
+from kajitori.apiserver.requests.negotiation import accepted
+from kajitori.apiserver.requests.rejections import method_not_allowed
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
-from kajitori.apiserver.rest.unstored import only, respond
+from kajitori.apiserver.rest.rendering import list_response, object_response
+from kajitori.apiserver.rest.unstored import only
 from kajitori.apiserver.streams.node_measurements import Measuring, NodeMeasurements
 from kajitori.kit.clock import Clock
 from kajitori.kit.once import once
@@ -21,11 +28,28 @@ from kajitori.kit.once import once
 GROUP, VERSION = "metrics.k8s.io", "v1beta1"
 # The time over which a kubelet averages CPU usage.
 _WINDOW = "10s"
+_UNKNOWN_FIELD = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
 
-NODE_METRICS = Resource(
-    group=GROUP, version=VERSION, kind="NodeMetrics", plural="nodes", namespaced=False, verbs=("get", "list")
+
+def _usage_column(resource_name: str) -> Column:
+    """The usage of a node, or the sum of a pod's containers."""
+
+    def cell(metrics: Object, _now_s: float) -> str:
+        amounts = [each["usage"][resource_name] for each in metrics.get("containers") or (metrics,)]
+        return quantity.canonical(reduce(quantity.add, amounts))
+
+    return Column(name=resource_name, format="quantity", cell=cell)
+
+
+_COLUMNS = (
+    Column(name="Name", format="name", cell=lambda metrics, _: name_of(metrics), description="Name of the resource"),
+    _usage_column("cpu"),
+    _usage_column("memory"),
+    Column(name="Window", format="duration", cell=lambda metrics, _: metrics["window"]),
 )
-POD_METRICS = Resource(group=GROUP, version=VERSION, kind="PodMetrics", plural="pods", verbs=("get", "list"))
+_read_only = partial(Resource, group=GROUP, version=VERSION, verbs=("get", "list"), columns=_COLUMNS)
+NODE_METRICS = _read_only(kind="NodeMetrics", plural="nodes", namespaced=False)
+POD_METRICS = _read_only(kind="PodMetrics", plural="pods")
 
 
 class ResourceMetrics:
@@ -41,8 +65,10 @@ class ResourceMetrics:
 
     async def _nodes(self, context: RequestContext) -> Response:
         only(context, "GET")
-        nodes = [self._node(context.name)] if context.name else list(self._objects.cached_list(core.NODE))
-        chosen = _selected(nodes, parse_label_selector(context.attributes.label_selector))
+        if _is_get(context):
+            chosen = [self._node(context.name)]
+        else:
+            chosen = _selected(self._objects.cached_list(core.NODE), context)
         measured = await self._measurements.get(name_of(node) for node in chosen)
         items = [
             self._metrics("NodeMetrics", node, found.at_s, {"usage": _usage(found.node)})
@@ -53,12 +79,12 @@ class ResourceMetrics:
 
     async def _pods(self, context: RequestContext) -> Response:
         only(context, "GET")
-        selector = parse_label_selector(context.attributes.label_selector)
-        if context.name:
+        if _is_get(context):
             pods = [await self._objects.get(core.POD, context.name, context.namespace)]
         else:
-            pods = self._candidates(context.namespace, selector)
-        chosen = [pod for pod in _selected(pods, selector) if node_name(pod)]
+            selector = parse_label_selector(context.attributes.label_selector)
+            pods = _selected(self._candidates(context.namespace, selector), context)
+        chosen = [pod for pod in pods if node_name(pod)]
         measured = await self._measurements.get(map(node_name, chosen))
         items = []
         for pod in chosen:
@@ -100,21 +126,36 @@ class ResourceMetrics:
         head = {"kind": kind, "apiVersion": f"{GROUP}/{VERSION}", "metadata": meta}
         return {**head, "timestamp": timestamp(at_s), "window": _WINDOW, **content}
 
-    @staticmethod
-    def _respond(context: RequestContext, resource: Resource, items: list[Object]) -> Response:
-        if not context.name:
-            ordered = sorted(items, key=lambda item: (item["metadata"].get("namespace", ""), item["metadata"]["name"]))
-            head = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": {}}
-            return respond(context, {**head, "items": ordered})
+    def _respond(self, context: RequestContext, resource: Resource, items: list[Object]) -> Response:
+        """The object or the list, in the form that the client accepts, such as a table."""
+        accept = accepted(context.headers.get("accept", ""), lists=not _is_get(context))
+        include, now_s = context.query.get("includeObject"), self._clock.now()
+        if not _is_get(context):
+            ordered = sorted(items, key=lambda item: (namespace_of(item), name_of(item)))
+            return list_response(resource, [orjson.dumps(item) for item in ordered], {}, accept, now_s, include)
         if not items:
-            if resource is NODE_METRICS:
-                raise ServiceUnavailable(f"the kubelet of node {context.name} does not respond")
             raise NotFound.of(GROUP, resource.plural, context.name)
-        return respond(context, items[0])
+        return object_response(resource, orjson.dumps(items[0]), accept, now_s, include=include)
 
 
-def _selected(objects: list[Object], selector: LabelSelector) -> list[Object]:
-    return [obj for obj in objects if selector.matches(labels_of(obj))]
+def _is_get(context: RequestContext) -> bool:
+    """A name does not show that, because a list whose field selector requires one has it too."""
+    return context.attributes.verb == "get"
+
+
+def _selected(objects: Iterable[Object], context: RequestContext) -> list[Object]:
+    """The objects that the request's selectors match. Raises BadRequest."""
+    if context.attributes.verb == "watch":
+        raise method_not_allowed()
+    labels = parse_label_selector(context.attributes.label_selector)
+    fields = parse_field_selector(context.query.get("fieldSelector"))
+    fields.check(("metadata.name", "metadata.namespace"), _UNKNOWN_FIELD)
+    return [
+        obj
+        for obj in objects
+        if labels.matches(labels_of(obj))
+        and fields.matches({"metadata.name": name_of(obj), "metadata.namespace": namespace_of(obj)})
+    ]
 
 
 def _containers(measured: Object) -> Iterator[Object]:

@@ -1,0 +1,63 @@
+"""The built-in metrics API responds as metrics-server does."""
+
+from unittest.mock import AsyncMock
+
+import orjson
+import pytest
+
+from kajitori.api.errors import BadRequest, MethodNotAllowed, NotFound, ServiceUnavailable
+from kajitori.api.kinds import core
+from kajitori.apiserver.requests.interfaces import Attributes
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request, RequestContext
+from kajitori.apiserver.streams.resource_metrics import GROUP, VERSION, ResourceMetrics
+from kajitori.kit.clock import VirtualClock
+from kajitori.testing.objects import FakeObjects
+from kajitori.testing.requests import ADMIN
+
+pytestmark = pytest.mark.anyio
+USED = {"cpu": {"usageNanoCores": 1_500_000}, "memory": {"workingSetBytes": 512 << 10}}
+TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
+
+
+async def ask(plural, verb="list", query="", accept="", is_silent=False, **attributes):
+    """The node has the pods a/web and b/web, with two containers each."""
+    objects, kubelets = FakeObjects(), AsyncMock()
+    objects.put(core.NODE, {"metadata": {"name": "node"}})
+    pods = []
+    for namespace in "ab":
+        objects.put(core.POD, {"metadata": {"name": "web", "namespace": namespace}, "spec": {"nodeName": "node"}})
+        uid = objects.cached(core.POD, "web", namespace)["metadata"]["uid"]
+        pods.append({"podRef": {"uid": uid}, "containers": [{"name": name, **USED} for name in "xy"]})
+    kubelets.summary_of.side_effect = [ServiceUnavailable("down") if is_silent else {"node": USED, "pods": pods}]
+    request = Request("GET", "/", Query(query), {"accept": accept})
+    context = RequestContext(request, ADMIN, Attributes(ADMIN, verb, GROUP, VERSION, plural, **attributes))
+    handler = ResourceMetrics(objects, kubelets, VirtualClock()).handlers()[GROUP, plural, ""]
+    return orjson.loads((await handler(context)).body)
+
+
+@pytest.mark.parametrize(
+    ("selector", "name", "namespaces"),
+    [("metadata.namespace=b", "", ["b"]), ("metadata.name=web", "web", ["a", "b"]), ("metadata.name=x", "x", [])],
+)
+async def test_a_field_selector_filters_the_list(selector, name, namespaces):
+    found = await ask("pods", query=f"fieldSelector={selector}", name=name)
+    assert (found["kind"], [each["metadata"]["namespace"] for each in found["items"]]) == ("PodMetricsList", namespaces)
+
+
+async def test_a_table_has_the_usage_of_a_node_and_the_sum_of_a_pod():
+    nodes, pod = await ask("nodes", accept=TABLE), await ask("pods", "get", accept=TABLE, namespace="a", name="web")
+    assert [each["name"] for each in nodes["columnDefinitions"]] == ["Name", "cpu", "memory", "Window"]
+    assert [row["cells"] for row in (*nodes["rows"], *pod["rows"])] == [
+        ["node", "1500u", "512Ki", "10s"],
+        ["web", "3m", "1Mi", "10s"],
+    ]
+
+
+async def test_what_cannot_be_served_is_rejected():
+    with pytest.raises(BadRequest, match="not a known field selector"):
+        await ask("pods", query="fieldSelector=spec.nodeName=node")
+    with pytest.raises(MethodNotAllowed):
+        await ask("pods", "watch")
+    with pytest.raises(NotFound):
+        await ask("nodes", "get", name="node", is_silent=True)
