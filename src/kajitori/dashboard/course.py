@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING
 
 from kajitori.api.errors import BadRequest, Forbidden, NotFound, ServiceUnavailable
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, is_deleting, name_of
-from kajitori.api.objects.pods import pod_requests
+from kajitori.api.meta import Object, is_deleting, name_of, namespace_of
+from kajitori.api.objects.pods import is_ready, pod_requests
 from kajitori.api.values import quantity
 from kajitori.configuration.section import BadConfiguration
+from kajitori.controllers.autoscaling.sources import CUSTOM
 from kajitori.dashboard.calls import Call
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
@@ -159,7 +160,7 @@ async def _traffic(balancer: Balancer, cluster: Cluster, params: Params) -> list
 
 
 async def _load(cluster: Cluster, params: Params) -> Object:
-    """The load on a Service, and the CPU usage and request of each of its pods in thousandths of a core."""
+    """The load and latency of a Service, and the CPU usage and request of each of its pods in thousandths of a core."""
     namespace = params.segment("namespace", required=True)
     service = await cluster.client.get(core.SERVICE, params.segment("service", required=True), namespace)
     selector = ",".join(f"{key}={value}" for key, value in (service["spec"].get("selector") or {}).items())
@@ -174,7 +175,22 @@ async def _load(cluster: Cluster, params: Params) -> Object:
         for pod in pods
         if not is_deleting(pod)
     ]
-    return {"load": _first_rate(service), "pods": items}
+    ready = sum(is_ready(pod) and not is_deleting(pod) for pod in pods)
+    return {
+        "load": _first_rate(service),
+        "ready": ready,
+        "latencyMs": await _latency_ms(cluster, service),
+        "pods": items,
+    }
+
+
+async def _latency_ms(cluster: Cluster, service: Object) -> int | None:
+    """The mean latency of a Service's simulated load; None without one."""
+    path = f"/apis/{CUSTOM}/v1beta2/namespaces/{namespace_of(service)}/services/{name_of(service)}/latency_seconds"
+    with suppress(NotFound, Forbidden, ServiceUnavailable):
+        for item in (await cluster.json(path))["items"]:
+            return quantity.milli(item["value"])
+    return None
 
 
 def _first_rate(service: Object) -> float:

@@ -104,7 +104,10 @@ export interface CourseCalls {
     StepResult,
   ];
   traffic: [{ url: string; namespace: string; count: number; language: string }, Outcome[]];
-  load: [OfService, { load: number; pods: { name: string; cpu: number; request: number }[] }];
+  load: [
+    OfService,
+    { load: number; ready: number; latencyMs: number | null; pods: { name: string; cpu: number; request: number }[] },
+  ];
   setLoad: [OfService & { load: number }, unknown];
   scoring: [Nothing, { source: string; error: string; decisions: { pod: string; scores: Record<string, number> }[] }];
   installScoring: [{ lesson: string; source: string }, unknown];

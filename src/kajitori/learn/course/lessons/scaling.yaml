@@ -19,7 +19,7 @@ setup:
         - name: web
           image: web:1
           ports: [{containerPort: 8080}]
-          resources: {requests: {cpu: 200m}}
+          resources: {requests: {cpu: 200m}, limits: {cpu: 600m}}
 - apiVersion: v1
   kind: Service
   metadata: {name: web}
@@ -32,11 +32,11 @@ steps:
 - title: {en: Raise the load, ja: 負荷をかける}
   explanation:
     en: |
-      One pod serves the Service `web`. It requests `200m` of CPU, a fifth of a core.
+      One pod serves the Service `web`. It requests `200m` of CPU, a fifth of a core, and is limited to `600m`.
 
       The load is simulated: the ready pods share the requests evenly, and each request costs 5 ms of CPU time. The metrics API reports that usage as it would a real one.
     ja: |
-      Service `web`へのリクエストを、1つのPodが処理しています。このPodのCPU要求量は`200m`（0.2コア）です。
+      Service `web`へのリクエストを、1つのPodが処理しています。このPodのCPU要求量は`200m`（0.2コア）、上限は`600m`です。
 
       負荷はシミュレートされたものです。ReadyなPodがリクエストを均等に分担し、1件あたり5ミリ秒のCPU時間を使います。この使用量は、本物と同じようにメトリクスAPIから取得できます。
   task:
@@ -51,8 +51,8 @@ steps:
     expression: int(services.web.metadata.annotations["kajitori.dev/simulated-load"]) >= 100
   solution: kubectl annotate service web kajitori.dev/simulated-load=100 --overwrite
   outcome:
-    en: The pod uses far more than it has requested. On a busy node, its responses would become slow.
-    ja: Podは、要求量を大きく超えるCPUを使っています。ノードが混み合えば、応答が遅くなってしまいます。
+    en: The pod uses far more than it has requested. Near its limit, requests queue up and the latency rises. Above 120 per second, it cannot keep up.
+    ja: Podは、要求量を大きく超えるCPUを使っています。上限に近づくとリクエストが待たされ、レイテンシーが上がります。毎秒120件を超えると、処理が追いつきません。
 - title: {en: Scale by hand, ja: 手動でスケールする}
   explanation:
     en: "**Horizontal scaling** adds pods, instead of making one pod larger."
@@ -69,8 +69,8 @@ steps:
     expression: size(readyPods) >= 2
   solution: kubectl scale deployment web --replicas=2
   outcome:
-    en: Two pods halve the usage of each. But nobody wants to watch the load all day.
-    ja: Podが2つになると、1つあたりの使用量は半分になります。とはいえ、負荷を一日中見張っているわけにはいきません。
+    en: Two pods halve the usage of each, and the latency falls. But nobody wants to watch the load all day.
+    ja: Podが2つになると、1つあたりの使用量は半分になり、レイテンシーも下がります。とはいえ、負荷を一日中見張っているわけにはいきません。
 - title: {en: Scale automatically, ja: 自動でスケールする}
   explanation:
     en: |
