@@ -113,6 +113,12 @@ def test_quoted_error_messages_exist():
         assert fragments and {fragment for fragment in fragments if fragment not in literals} == set()
 
 
+@pytest.mark.parametrize("decision", sorted(ROOT.glob("docs/internals/decisions/0*.md")), ids=lambda page: page.name)
+def test_a_decision_is_in_its_index_and_linked_from_a_page_that_it_explains(decision):
+    assert f"]({decision.name})" in (decision.parent / "README.md").read_text()
+    assert any(f"decisions/{decision.name}" in page.read_text() for page in PAGES if page.parent != decision.parent)
+
+
 def test_the_index_links_to_every_page():
     docs = ROOT / "docs"
     linked = {docs / target for target, _ in LINK.findall((docs / "README.md").read_text())}
