@@ -25,7 +25,7 @@ class ClusterDemand:
         self._model: Demand | None = None
         self._rules: tuple[Rule, ...] = ()
         self._declared: dict[ObjectKey, object] = {}
-        """What each Service with a load has declared. Its series starts again only when that changes."""
+        """The annotations, selector and ports of each loaded Service. Its series restarts only when they change."""
         objects.subscribe(SERVICE, self._on_service)
 
     @property

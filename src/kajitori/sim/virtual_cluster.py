@@ -39,8 +39,8 @@ _GRACE_MAX_S = 1e12
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Study:
-    """What an experiment changes. Its cluster also saves the work that nobody would read: pods get no events, objects
-    no managedFields, and namespaces no CA bundle."""
+    """The settings of an experiment. Its cluster also saves the work that nobody would read: pods get no events,
+    objects no managedFields, and namespaces no CA bundle."""
 
     rng: random.Random
     """Generates uids and names."""

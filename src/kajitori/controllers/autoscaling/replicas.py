@@ -46,7 +46,7 @@ class Tolerances:
 
 
 class TargetPod:
-    """What the calculator reads of a pod. It stays valid as long as that version of the pod."""
+    """The facts about a pod that the calculator reads. They hold for that version of the pod."""
 
     __slots__ = (
         "_pod",

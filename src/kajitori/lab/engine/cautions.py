@@ -63,7 +63,7 @@ def never_reached(
 
 
 async def lasting_failures(client: Client) -> list[str]:
-    """What the controllers still cannot do at the end of a run."""
+    """The failures that controllers still report at the end of a run."""
     found = []
     for resource, kind, status in _FAILURES:
         for obj in (await client.list(resource)).items:

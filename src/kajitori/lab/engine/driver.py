@@ -25,7 +25,7 @@ NodeEvent = tuple[float, int, str]
 
 
 class Services(Protocol):
-    """What has to be done for services, besides scheduling their pods."""
+    """The work for services, besides scheduling their pods."""
 
     @property
     def next_s(self) -> float: ...

@@ -54,9 +54,6 @@ class Autoscalers:
             places = {} if given is None else {entry.at("autoscaler"): given}
         self._items = [item for place, each in places.items() for item in self._read(place, each)]
 
-    def __bool__(self) -> bool:
-        return bool(self._items)
-
     def _read(self, place: str, given: Any) -> Iterator[_Item]:
         is_long = isinstance(given, dict) and "kind" not in given
         section = Section(self._entry.file, place, given if is_long else {"use": given})
@@ -121,7 +118,7 @@ def _checked_hpa(manifest: Manifest) -> Manifest:
 
 
 def _targets(item: _Item, names: Sequence[str]) -> Sequence[str]:
-    """By default, a class scales all services, and an HPA its `scaleTargetRef`."""
+    """The services that an autoscaler scales: by default all for a class, and the `scaleTargetRef` for an HPA."""
     section, known = item.section, f"use one of {', '.join(names)}"
     if not names:
         raise section.error("", "the workload has no service to scale: add an entry such as {service: web, ...}")

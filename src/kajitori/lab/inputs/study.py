@@ -42,7 +42,7 @@ class Study:
     groups: Mapping[str, Sequence[NodeShape]]
     """The shapes of the nodes that a periodic step may add, by group: one for each of the group's zones."""
     costs: Mapping[str, NodeCost] = field(default_factory=dict)
-    """By node group."""
+    """The price and power of each node group."""
 
     @property
     def prices(self) -> dict[str, float]:

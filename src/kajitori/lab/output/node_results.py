@@ -16,7 +16,7 @@ from kajitori.sim.groups import GROUP
 
 class NodeUse(NamedTuple):
     costs: Mapping[str, NodeCost]
-    """By node group."""
+    """The price and power of each node group."""
     cpu_s: Mapping[str, float] | None = None
     """The CPU seconds that each node has used; None if pods use what they request."""
 

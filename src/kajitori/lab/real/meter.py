@@ -1,4 +1,4 @@
-"""What the generators and the API server report about real services, second by second. Pure."""
+"""The measurements of real services, from the generators and the API server, second by second. Pure."""
 
 import math
 from collections import defaultdict

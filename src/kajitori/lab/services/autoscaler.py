@@ -86,7 +86,7 @@ def _or_zero(value: float) -> float:
 
 @dataclass(frozen=True, kw_only=True)
 class Scale:
-    """An autoscaler's decision. What is None stays as it is."""
+    """An autoscaler's decision. A field that is None changes nothing."""
 
     replicas: int | None = None
     """The number of pods."""

@@ -58,7 +58,7 @@ class FastHpa:
     async def of_pods(self, namespace: str, selector: str, resource: str, container: str) -> dict[str, Sample]:
         pods, usage = self._measured_pods(), self._demand.usage()
         slots = [pod.slots[0] for pod in pods.values()]
-        # As the metrics API rounds: to nanocores and then up to millicores, and down to KiB.
+        # The metrics API rounds CPU to nanocores and then up to millicores, and memory down to KiB.
         if resource == "cpu":
             values = np.ceil(np.rint(usage.cpu[slots] * 1e9) / 1e6)
         else:

@@ -51,7 +51,7 @@ class _Sums:
         self.slower = self.slower + other.slower
 
     def quality(self) -> dict[str, float]:
-        """What the users see. NaN without requests."""
+        """The violations and latencies. NaN without requests."""
         sums = self.amounts
         found_s = percentiles_s(self._grid_s, self.slower, sums["served"], _PERCENTS)
         return {

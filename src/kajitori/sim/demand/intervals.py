@@ -41,7 +41,7 @@ class Interval(NamedTuple):
     """The requests per second of each load that has any."""
     cpu: Floats
     memory: Floats
-    """What each container wants, even above its limit."""
+    """The bytes that each container needs, even above its limit."""
     queues: Floats
     """The rows of QueueStates, in which `served` is a share of the container's requests."""
     backlog: Floats
@@ -51,7 +51,7 @@ class Interval(NamedTuple):
 
 @dataclass
 class Totals:
-    """What happened to a load during `span_s`. Fields with `_s` are integrals over time, such as pod seconds."""
+    """The requests, pods and usage of a load during `span_s`. Fields with `_s` are integrals over time."""
 
     span_s: float = 0.0
     requests: float = 0.0

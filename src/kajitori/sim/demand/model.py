@@ -49,7 +49,7 @@ class Usage(NamedTuple):
 
 
 class _Layout(NamedTuple):
-    """What stays the same until a pod, node or load changes. Arrays have an entry for each slot."""
+    """The values that stay the same until a pod, node or load changes. Arrays have an entry for each slot."""
 
     members: dict[ObjectKey, Members]
     is_reachable: Floats
@@ -67,7 +67,7 @@ class Demand:
         self.on_interval: Callable[[Interval], None] | None = None
         self.loads: dict[ObjectKey, Load] = {}
         self.pods: dict[str, RunningPod] = {}
-        """By UID."""
+        """The running pods, by UID."""
         self.node_numbers: dict[str, int] = {}
         """Each node's index in `Interval.node_cpu`. Index 0 stands for no node."""
         self.published: dict[ObjectKey, float] = {}
