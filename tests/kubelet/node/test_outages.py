@@ -16,7 +16,13 @@ from kajitori.client.interface import Disconnected
 from kajitori.kubelet.node.eviction import Signal
 from kajitori.kubelet.node.housekeeping import Housekeeping
 from kajitori.kubelet.node.pod_usage import usage_by_pod
-from kajitori.kubelet.runtime.interface import ContainerUsage, ImageRecord, RuntimeHealth, RuntimeUnavailable
+from kajitori.kubelet.runtime.interface import (
+    ContainerUsage,
+    HandlerFeatures,
+    ImageRecord,
+    RuntimeHealth,
+    RuntimeUnavailable,
+)
 from kajitori.testing.node import pod_object
 from tests.support.doubles import read_samples, running, write_files
 from tests.support.kubelet.scenarios import container, events_of, restart
@@ -174,3 +180,10 @@ async def test_requests_to_an_absent_api_server_back_off_exponentially(node, loo
     async with running(getattr(own, loop)()):
         await node.clock.advance(3.5)
     assert [later - earlier for earlier, later in pairwise(times_s)] == pytest.approx([0.2, 0.4, 0.8, 1.6], abs=1e-3)
+
+
+async def test_runtime_handlers_are_listed_by_name(node):
+    node.runtime.state_of_health = RuntimeHealth(handlers=dict.fromkeys("bca", HandlerFeatures()))
+    await node.advance(20)
+    listed = (await node.client.get(NODE, "node-a"))["status"]["runtimeHandlers"]
+    assert [each["name"] for each in listed] == ["a", "b", "c"]

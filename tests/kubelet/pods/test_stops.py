@@ -139,3 +139,21 @@ async def test_a_running_init_container_keeps_its_old_image(node):
     await change_image(node, "initContainers", "init")
     await node.advance(60)
     assert (node.runtime.done("stop_container"), node.runtime.done("start_container")) == ([], [("init",)])
+
+
+async def test_a_bystander_of_a_restart_of_all_containers_shows_why_it_ended(node):
+    rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
+    asking = container(restartPolicy="Never", restartPolicyRules=rules)
+    await node.create(pod_object(restartPolicy="Never", containers=[asking, container("other")]))
+    node.runtime.exit(node.runtime.running("main").id, 42)
+    await node.advance(5)
+    ends = [each["lastState"]["terminated"] for each in (await node.pod())["status"]["containerStatuses"]]
+    assert [(each["exitCode"], each["reason"]) for each in ends] == [(42, "Error"), (137, "RestartingAllContainers")]
+
+
+async def test_a_container_that_will_not_run_again_is_terminated_after_its_hook_has_failed(node):
+    node.runtime.exec_codes["hook"] = 1
+    hooked = container(lifecycle={"postStart": {"exec": {"command": ["hook"]}}})
+    await node.create(pod_object(restartPolicy="Never", containers=[hooked, container("other")]))
+    await node.advance(5)
+    assert (await node.container())["state"]["terminated"]["exitCode"] == 143

@@ -148,7 +148,8 @@ def node_status(
     """`problem` is the reason why the node is not ready although its runtime is."""
     reported: Object = {}
     if health is not None and health.handlers:
-        reported["runtimeHandlers"] = [_handler(name, features) for name, features in health.handlers.items()]
+        # The runtime's order varies, and each change would be a write to the Node.
+        reported["runtimeHandlers"] = [_handler(name, health.handlers[name]) for name in sorted(health.handlers)]
     if health is not None and health.strict_groups is not None:
         reported["features"] = {"supplementalGroupsPolicy": health.strict_groups}
     largest = sorted(images, key=lambda image: image.size_bytes, reverse=True)[:IMAGES_MAX]

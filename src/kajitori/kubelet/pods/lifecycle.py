@@ -272,11 +272,7 @@ def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None
         if container and has_changed(container, record):
             state.request_stop(record, StopReason.NEW_DEFINITION)
         reason = state.stops.get(record.id)
-        # A lost sandbox stops its containers in their order, and a failed postStart hook is part of the start.
-        is_stopped_elsewhere = reason is StopReason.LOST_SANDBOX or (
-            reason is StopReason.POST_START and state.is_starting(record.name)
-        )
-        if reason is None or is_stopped_elsewhere:
+        if reason is None or _is_stopped_elsewhere(state, record, reason):
             continue
         rule = STOP_RULES[reason]
         probe = container.get(rule.probe) or {}
@@ -286,6 +282,13 @@ def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None
         if record.state is ContainerState.UNKNOWN:
             # The container may still run, and only one that is known to have ended is replaced.
             plan.actions.append(StopContainer(record.id, record.name, STOP_MIN_S, 0.0))
+
+
+def _is_stopped_elsewhere(state: PodState, record: ContainerRecord, reason: StopReason) -> bool:
+    """Whether the stop is part of a larger step, which has its own order and grace period."""
+    if reason is StopReason.POST_START:
+        return state.is_starting(record.name)
+    return reason in (StopReason.LOST_SANDBOX, StopReason.RESTART_ALL)
 
 
 def _resize(state: PodState, plan: Plan) -> None:

@@ -13,6 +13,7 @@ from kajitori.kubelet.pods.actions import RemoveContainer
 from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.restart_policy import next_turn
 from kajitori.kubelet.pods.state import PodState
+from kajitori.kubelet.pods.stops import StopReason
 from kajitori.kubelet.pods.termination import kill
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
@@ -45,9 +46,11 @@ def restart_all(state: PodState, now_s: float, plan: Plan) -> bool:
     left = [record for name in reversed(names) for record in state.containers.get(name, ())]
     running = [record for record in left if record.state is ContainerState.RUNNING]
     for record in running:
+        state.request_stop(record, StopReason.RESTART_ALL)
         kill(state, record, now_s, "", plan, now_s)
     if not running:
         others = [record for record in left if record not in asking]
+        # Those that asked go last, as the proof for the next agent that a restart is in progress.
         plan.actions += [RemoveContainer(record.id) for record in others or left]
     state.restarting_all = bool(left)
     return state.restarting_all

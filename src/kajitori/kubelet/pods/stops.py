@@ -18,6 +18,7 @@ class StopReason(StrEnum):
     NEW_DEFINITION = "definition"
     RESIZE = "resize"
     LOST_SANDBOX = "sandbox"
+    RESTART_ALL = "restartAll"
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,4 +49,6 @@ STOP_RULES = {
     StopReason.NEW_DEFINITION: StopRule(_LASTING, _ANY_POLICY, "Container {} definition changed, will be restarted"),
     StopReason.RESIZE: StopRule(_LASTING, _ANY_POLICY, "Container {} resize requires restart"),
     StopReason.LOST_SANDBOX: StopRule((*_LASTING, ContainerKind.INIT), _UNLESS_NEVER, "Stopping container {}"),
+    # Its record is removed, so the container starts again as if it had never run.
+    StopReason.RESTART_ALL: StopRule((*_LASTING, ContainerKind.INIT), (), "Stopping container {}"),
 }
