@@ -37,6 +37,7 @@ from kajitori.kubelet.node.registration import NodeRegistration
 from kajitori.kubelet.node.resizes import Resizes
 from kajitori.kubelet.node.runtime_changes import RuntimeChanges
 from kajitori.kubelet.node.shutdown import REJECTION, SHUTTING_DOWN, Shutdown
+from kajitori.kubelet.node.takeover import Takeover
 from kajitori.kubelet.node.volume_reconciler import VolumeReconciler
 from kajitori.kubelet.plugins.interface import CSI_PLUGIN, DEVICE_PLUGIN, DRA_PLUGIN
 from kajitori.kubelet.plugins.root import make_directories, share_root
@@ -64,8 +65,6 @@ logger = logging.getLogger(__name__)
 
 CAPACITY_POLL_S = 0.5
 WORKER_RETRY_S = 30.0
-ORPHANS_MAX_S = 30.0
-"""How long new pods wait at the agent's start for an orphan that does not end."""
 
 
 class Kubelet:
@@ -111,10 +110,9 @@ class Kubelet:
         self.workers: dict[str, PodWorker] = {}
         """Workers by the uid of their pod."""
         self.pods_known = asyncio.Event()
-        self._held: dict[str, Object] | None = {}
-        """The pods that wait for their admission while the agent starts, by uid; None afterwards."""
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._orphans = Orphans(self._runtime, clock, self.workers, self._adopt, self._is_awaited)
+        self._takeover = Takeover(self._orphans, self.workers, clock)
         self._changes = RuntimeChanges(
             self._runtime,
             clock,
@@ -257,7 +255,12 @@ class Kubelet:
         await self._services.synced()
         subscribed = (self._pods.subscribe(self._pod_changed), self._nodes.subscribe(self._node_changed))
         try:
-            await self._take_over()
+            if self._static is not None:
+                await self._static.files_read.wait()  # or their pods would look like orphans
+            await self._takeover.count_and_end_orphans(self._adopt)
+            self._resizes.retry()
+            self.pods_known.set()
+            await self._takeover.admit(self._start_worker)
             self._csi.release_orphans(self.workers)
             settle_logs(self.config, self.workers.keys())
             await self.devices.release_unknown(self.workers)
@@ -265,31 +268,6 @@ class Kubelet:
         finally:
             for unsubscribe in subscribed:
                 unsubscribe()
-
-    async def _take_over(self) -> None:
-        """Count the pods that run, end the orphans, and then admit the others, the oldest first. In another order, a
-        new pod could get the port or the memory that a running one still has."""
-        if self._static is not None:
-            await self._static.files_read.wait()  # or their pods would look like orphans
-        sandboxes = await self._orphans.sandboxes_when_possible()
-        held = self._held
-        assert held is not None
-        # An earlier agent has started these, although their status does not say so yet.
-        for uid in held.keys() & {sandbox.uid for sandbox in sandboxes}:
-            self._adopt(held.pop(uid))
-        self._orphans.end_among(sandboxes)
-        self._resizes.retry()
-        self.pods_known.set()
-        until_s = self._clock.monotonic() + ORPHANS_MAX_S
-        while held and self._has_orphans() and self._clock.monotonic() < until_s:
-            await self._clock.sleep(CAPACITY_POLL_S)
-        self._held = None
-        for pod in sorted(held.values(), key=lambda pod: pod["metadata"].get("creationTimestamp") or ""):
-            self._start_worker(pod)
-
-    def _has_orphans(self) -> bool:
-        """Whether a pod that no source describes any more may still use the node."""
-        return any(worker.state.removed and not worker.state.torn_down for worker in self.workers.values())
 
     def _is_awaited(self, sandbox: SandboxRecord) -> bool:
         return self._static is not None and self._static.is_awaited(sandbox.annotations.get(SOURCE, "api"))
@@ -311,8 +289,7 @@ class Kubelet:
             return
         pod = as_from_api(pod)
         worker = self.workers.get(uid_of(pod))
-        if worker is None and self._held is not None:
-            self._held.pop(uid_of(pod), None)
+        self._takeover.forget(uid_of(pod))
         if kind is WatchEventType.DELETED:
             if worker is not None:
                 worker.remove(pod)
@@ -322,8 +299,8 @@ class Kubelet:
             worker.update(self._resizes.judge(worker, pod))
             if frees:
                 self._resizes.retry()
-        elif self._held is not None and self._is_new(pod):
-            self._held[uid_of(pod)] = pod
+        elif self._is_new(pod) and not self._takeover.is_done:
+            self._takeover.hold(pod)
         else:
             self._start_worker(pod)
 

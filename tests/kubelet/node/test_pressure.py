@@ -14,7 +14,7 @@ from kajitori.kubelet.node.disk_reserve import PIECES
 from kajitori.kubelet.node.eviction import Availability, Signal
 from kajitori.kubelet.node.headroom import read_headroom
 from kajitori.kubelet.node.housekeeping import Housekeeping
-from kajitori.kubelet.pods import action_runner
+from kajitori.kubelet.pods import tear_down
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.kubelet.runtime.interface import ContainerUsage, ImageRecord, RuntimeFailure
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
@@ -69,7 +69,7 @@ async def phases(node):
     [("finished", {"containers", "logs", "directory"}), ("evicted", {"directory"}), ("deleted", set())],
 )
 async def test_each_end_frees_its_list(node, monkeypatch, end, left):
-    monkeypatch.setattr(action_runner, "end_cgroup", end_cgroup := AsyncMock())
+    monkeypatch.setattr(tear_down, "end_cgroup", end_cgroup := AsyncMock())
     main = container(volumeMounts=[{"name": "scratch", "mountPath": "/scratch"}])
     volumes = [{"name": "scratch", "emptyDir": {}}]
     pod = await node.create(pod_object(containers=[main], volumes=volumes, restartPolicy="Never"))

@@ -10,9 +10,10 @@ import pytest
 from kajitori.api.kinds.core import POD
 from kajitori.api.kinds.node import RUNTIME_CLASS
 from kajitori.client.interface import Disconnected
-from kajitori.kubelet.pods import action_runner
+from kajitori.kubelet.pods import action_runner, tear_down
 from kajitori.kubelet.pods import worker as pod_worker
-from kajitori.kubelet.pods.action_runner import ActionFailed, PodActions
+from kajitori.kubelet.pods.action_results import ActionFailed
+from kajitori.kubelet.pods.action_runner import PodActions
 from kajitori.kubelet.runtime.interface import ExecResult, RuntimeFailure
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
 from kajitori.testing.node import pod_object
@@ -129,7 +130,7 @@ async def test_an_image_volume_follows_its_pull_policy(node):
 
 async def test_a_pod_stays_in_the_api_until_its_files_are_gone(node, monkeypatch):
     await node.create(pod_object())
-    stub(monkeypatch, action_runner, "remove_tree", effect=OSError("busy"))
+    stub(monkeypatch, tear_down, "remove_tree", effect=OSError("busy"))
     await node.client.delete(POD, "web", "default")
     await node.advance(3)
     assert await node.exists()

@@ -2,31 +2,23 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping
-from contextlib import suppress
+from collections.abc import Mapping
 from dataclasses import replace
-from pathlib import Path
-from typing import Protocol
 
-from kajitori.api.errors import Conflict, NotFound, StatusError
-from kajitori.api.kinds.core import POD
+from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.node import RUNTIME_CLASS
-from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.api.objects.pod_claims import claims_of
+from kajitori.api.meta import Object
 from kajitori.api.objects.resource_claims import (
     FAILED_PREPARE,
     failed_prepare_message,
 )
-from kajitori.api.values.quantity import value
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import within
-from kajitori.kit.mounts import remove_tree
-from kajitori.kubelet.cgroups.driver import end_cgroup, set_cgroup
+from kajitori.kubelet.cgroups.driver import set_cgroup
 from kajitori.kubelet.cgroups.limits import container_resources, pod_cgroup, pod_level_resources
 from kajitori.kubelet.devices.edits import AllocationRejected, DeviceProblem
-from kajitori.kubelet.images.puller import ImageProblem
 from kajitori.kubelet.metrics import CONTAINER_TYPES
-from kajitori.kubelet.plugins.paths import host_path, node_files
+from kajitori.kubelet.pods.action_results import ActionFailed, RecordEvent
 from kajitori.kubelet.pods.actions import (
     Action,
     CreateSandbox,
@@ -45,41 +37,24 @@ from kajitori.kubelet.pods.actions import (
 from kajitori.kubelet.pods.container_start import ContainerStarter, StartProblem
 from kajitori.kubelet.pods.context import NodeContext
 from kajitori.kubelet.pods.dns import pod_dns
-from kajitori.kubelet.pods.holdings import Holding
 from kajitori.kubelet.pods.hosts_file import LongHostname
-from kajitori.kubelet.pods.log_links import make_pod_logs, remove_log, remove_pod_logs
+from kajitori.kubelet.pods.log_links import make_pod_logs, remove_log
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, exceeded, outdated_amounts, resizable, shrinks_memory
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.pods.state import PodEnd, PodState, Waiting, container_named
 from kajitori.kubelet.pods.stop_notes import StopNotes
 from kajitori.kubelet.pods.stops import STOP_RULES, StopReason
+from kajitori.kubelet.pods.tear_down import Drained, TearDownActions
 from kajitori.kubelet.pods.termination import STOP_MIN_S, spec_grace_s
 from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, has_own_users, reject_without_support, user_range
+from kajitori.kubelet.pods.volume_actions import VolumeActions
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
 from kajitori.kubelet.runtime.interface import Resources, RuntimeFailure, RuntimeNotFound, UserRange
-from kajitori.kubelet.volumes.image import ImageMountFailed
-from kajitori.kubelet.volumes.local_directory import create_directory
-from kajitori.kubelet.volumes.pod_volumes import MountedVolume, VolumesNode, volume_named
-from kajitori.kubelet.volumes.problems import AttachLimitExceeded, VolumePending, VolumeProblem
+from kajitori.kubelet.volumes.pod_volumes import MountedVolume
 
 logger = logging.getLogger(__name__)
 SLOW_ALLOCATION_S = 30.0
-
-
-class ActionFailed(Exception):
-    """The failure has been reported already. `retry_s` says when to try again; None means after the usual back-off."""
-
-    def __init__(self, retry_s: float | None = None) -> None:
-        super().__init__()
-        self.retry_s = retry_s
-
-
-class RecordEvent(Protocol):
-    def __call__(self, type_: str, reason: str, message: str, container: str = "") -> None: ...
-
-
-Drained = Callable[[], Awaitable[None]]
 
 
 class PodActions:
@@ -87,31 +62,17 @@ class PodActions:
         self._context = context
         self._state = state
         self._record_event = record_event
-        self._volumes = context.volumes(
-            context.config.pod_dir(state.uid),
-            context.objects,
-            context.contents,
-            context.clock,
-            self._mount_image,
-            VolumesNode(
-                value(context.allocatable["memory"]),
-                context.node,
-                self._record_mount_duration,
-                lambda volume: create_directory(context.client, volume, claims_dir=context.config.claims_dir),
-                lambda path: host_path(context.config, path),
-                context.volume_plugins,
-                lambda: node_files(context.config),
-            ),
-        )
+        self._volumes = VolumeActions(context, state, record_event)
+        self._tear_down = TearDownActions(context, state, self._volumes, record_event)
         self._notes = StopNotes(context.config.pod_dir(state.uid), state)
         self._notes.load()
-        self.starter = ContainerStarter(context, state, self._volumes)
+        self.starter = ContainerStarter(context, state, self._volumes.volumes)
         self.allocating: asyncio.Task[None] | None = None
         """The task that waits for device plugins, which may be cancelled meanwhile."""
 
     @property
     def volumes(self) -> Mapping[str, MountedVolume]:
-        return self._volumes.mounted
+        return self._volumes.volumes.mounted
 
     async def perform(self, action: Action, status_written: Drained) -> None:  # noqa: C901
         """Run one action. Raises ActionFailed."""
@@ -120,9 +81,9 @@ class PodActions:
         try:
             match action:
                 case MountVolume():
-                    await self._mount(action.name)
+                    await self._volumes.mount(action.name, self.starter.downward)
                 case RefreshVolume():
-                    await self._refresh(action.name)
+                    await self._volumes.refresh(action.name, self.starter.downward)
                 case CreateSandbox():
                     await self._create_sandbox(action)
                 case StopSandbox():
@@ -140,9 +101,9 @@ class PodActions:
                 case RemoveContainer():
                     await self._remove_container(action.container_id)
                 case TearDown():
-                    await self._tear_down(action)
+                    await self._tear_down.free(action)
                 case Finish():
-                    await self._finish(status_written)
+                    await self._tear_down.finish(status_written)
         except RuntimeNotFound:
             return
         except RuntimeFailure as error:
@@ -151,84 +112,24 @@ class PodActions:
 
     # --- beginning
 
-    async def _mount(self, name: str) -> None:
-        state = self._state
-        state.stale_volumes.discard(name)
-        if state.sandbox is not None and await self._volumes.adopt(state.pod, name, self.starter.downward):
-            # Its object may be gone by now, which must not keep a container from restarting with the old content.
-            state.stale_volumes.add(name)
-        else:
-            await self._set_up_volume(name)
-            self._note_rotation(name)
-        for volume, claim in claims_of(state.pod):
-            if volume["name"] == name:
-                await self._context.mounted(namespace_of(state.pod), claim)
-        state.mounted_volumes.add(name)
-
-    async def _refresh(self, name: str) -> None:
-        state = self._state
-        # Discarded first, so that a change during the refresh leads to another one.
-        state.stale_volumes.discard(name)
-        try:
-            await self._volumes.refresh(state.pod, name, self.starter.downward)
-        except VolumeProblem as problem:
-            state.stale_volumes.add(name)
-            # A namespace's Secrets and ConfigMaps may go before its pods do.
-            if not state.is_leaving:
-                self._report(problem)
-            raise ActionFailed from None
-        self._note_rotation(name)
-
-    def _note_rotation(self, name: str) -> None:
-        due_s = self._context.contents.next_rotation_s(self._state.uid, volume_named(self._state.pod, name))
-        if due_s is not None:
-            self._state.rotations_s[name] = due_s
-
-    async def _set_up_volume(self, name: str) -> None:
-        try:
-            await self._volumes.set_up(self._state.pod, name, self.starter.downward)
-        except AttachLimitExceeded as problem:
-            reason = "VolumeAttachmentLimitExceeded"
-            self._record_event("Warning", reason, problem.args[0])
-            self._state.end = self._state.end or PodEnd(reason, f"Pod was rejected: {problem.args[0]}")
-            raise ActionFailed from None
-        except VolumeProblem as problem:
-            self._report(problem)
-            raise ActionFailed from None
-
-    def _report(self, problem: VolumeProblem) -> None:
-        if not isinstance(problem, VolumePending):
-            self._record_event("Warning", problem.reason, str(problem))
-
-    def _record_mount_duration(self, plugin: str, status: str, took_s: float) -> None:
-        self._context.metrics.mounts.add(took_s, plugin, "volume_mount", status, "false")
-
-    async def _mount_image(self, source: Object, target: Path) -> None:
-        def record_event(type_: str, reason: str, message: str) -> None:
-            self._record_event(type_, reason, message)
-
-        try:
-            name, _ = await self._context.images.ensure(
-                self._state.pod, source["reference"], source.get("pullPolicy") or "", record_event
-            )
-        except ImageProblem as problem:
-            raise ImageMountFailed(f"{problem.reason}: {problem}") from None
-        await self._context.image_mounter.mount(name, target)
-
     async def _create_sandbox(self, action: CreateSandbox) -> None:
+        """Prepare the pod's devices, logs and cgroup, and run its sandbox."""
         context = self._context
-        for old in self._state.sandboxes[:1]:
-            await context.runtime.stop_sandbox(old.id)
+        if self._state.sandboxes:
+            # A sandbox that has died keeps its address and host ports until it is stopped.
+            await context.runtime.stop_sandbox(self._state.sandboxes[0].id)
         await self._prepare_devices()
         make_pod_logs(context.config, self._state.pod, idle=True)
-        handler, pod, host_dns = await self._runtime_handler(), self._state.pod, context.host_dns()
+        handler = await self._runtime_handler()
+        pod, host_dns = self._state.pod, context.host_dns()
         try:
             users = await self._user_range(handler)
             config = sandbox_config(pod, action.attempt, context.config, host_dns, handler, users)
         except (NoUserNamespace, LongHostname, OSError) as error:
             self._record_event("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
             raise ActionFailed from None
-        for omission in pod_dns(pod, host_dns, context.config.cluster_dns, context.config.cluster_domain)[1]:
+        _, omissions = pod_dns(pod, host_dns, context.config.cluster_dns, context.config.cluster_domain)
+        for omission in omissions:
             self._record_event("Warning", "DNSConfigForming", omission)
         await self._limit_pod(self._pod_resources())
         began_s = context.clock.monotonic()
@@ -270,13 +171,6 @@ class PodActions:
             await devices.claims.prepare(state.pod)
         except DeviceProblem as problem:
             self._record_event("Warning", FAILED_PREPARE, failed_prepare_message(problem))
-            raise ActionFailed from None
-
-    async def _release_devices(self) -> None:
-        try:
-            await self._context.devices.release(self._state.uid)
-        except DeviceProblem as problem:
-            self._record_event("Warning", "FailedReleaseDevices", f"Failed to release devices: {problem}")
             raise ActionFailed from None
 
     async def _user_range(self, handler: str) -> UserRange | None:
@@ -451,85 +345,9 @@ class PodActions:
         self._state.pre_stopped[action.container_id] = True
 
     async def _remove_container(self, container_id: str) -> None:
+        """Remove an ended run with its log. After a restart of all containers, the log stays."""
         state = self._state
         await self._context.runtime.remove_container(container_id)
         for record in (record for records in state.containers.values() for record in records):
             if record.id == container_id and not state.restarting_all:
                 remove_log(self._context.config, state.pod, record)
-
-    async def _tear_down(self, action: TearDown) -> None:
-        """Free each holding, even if another fails: a driver that is down must not keep the disk full."""
-        steps = {
-            Holding.DEVICES: self._release_devices,
-            Holding.VOLUMES: self._release_volumes,
-            Holding.WATCHES: self._release_watches,
-            Holding.CGROUP: self._remove_cgroup,
-            Holding.CONTAINERS: self._remove_from_runtime,
-            Holding.LOGS: self._remove_logs,
-        }
-        has_failed = False
-        for holding in action.holdings:
-            try:
-                await steps[holding]()
-                self._state.freed.add(holding)
-            except ActionFailed:
-                has_failed = True
-            except (RuntimeFailure, OSError) as error:
-                logger.warning("pod %s: cannot free its %s: %s", self._state.full_name, holding.name.lower(), error)
-                has_failed = True
-        if has_failed:
-            raise ActionFailed
-
-    async def _release_volumes(self) -> None:
-        self._state.mounted_volumes.clear()
-        self._state.rotations_s.clear()
-        try:
-            await self._volumes.tear_down(self._state.pod)
-        except VolumeProblem as problem:
-            self._report(problem)
-            raise ActionFailed from None
-
-    async def _release_watches(self) -> None:
-        self._context.images.forget(self._state.uid)
-        self._context.objects.release(self._state.uid)
-
-    async def _remove_cgroup(self) -> None:
-        config = self._context.config
-        await end_cgroup(pod_cgroup(config.cgroup, self._state.pod), config.cgroup_root)
-
-    async def _remove_from_runtime(self) -> None:
-        state, runtime = self._state, self._context.runtime
-        for record in [record for records in state.containers.values() for record in records]:
-            with suppress(RuntimeNotFound):
-                await runtime.remove_container(record.id)
-        for sandbox in state.sandboxes:
-            with suppress(RuntimeNotFound):
-                await runtime.remove_sandbox(sandbox.id)
-
-    async def _remove_logs(self) -> None:
-        config, pod = self._context.config, self._state.pod
-        logs = config.log_directory(namespace_of(pod), name_of(pod), self._state.uid)
-        await asyncio.to_thread(remove_pod_logs, logs, config.system_logs)
-
-    async def _finish(self, status_written: Drained) -> None:
-        state, context, pod = self._state, self._context, self._state.pod
-        # Once more, because a container that was still being removed may have kept the cgroup in use.
-        await self._remove_cgroup()
-        try:
-            await asyncio.to_thread(remove_tree, context.config.pod_dir(state.uid))
-        except OSError as error:
-            logger.warning("pod %s: %s", state.full_name, error)
-            raise ActionFailed from None
-        if not state.removed:
-            # Controllers count the pod by its last status, which cannot be written after the deletion.
-            await status_written()
-            try:
-                await context.client.delete(POD, name_of(pod), namespace_of(pod), grace_period_s=0, uid=state.uid)
-            except (NotFound, Conflict):
-                pass
-            except (StatusError, Disconnected) as error:
-                logger.warning(
-                    "pod %s is gone from the node, but cannot be deleted from the API: %s", state.full_name, error
-                )
-                raise ActionFailed from None
-        state.finished = True

@@ -28,26 +28,22 @@ from kajitori.api.objects.pods import TERMINAL, ContainerKind, containers_of, is
 from kajitori.api.times import parse_timestamp
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Timer, wake_later
-from kajitori.kubelet.pods.action_runner import ActionFailed, PodActions
+from kajitori.kubelet.pods.action_results import ActionFailed
+from kajitori.kubelet.pods.action_runner import PodActions
 from kajitori.kubelet.pods.actions import Action, RefreshVolume, Report, StartContainer
-from kajitori.kubelet.pods.container_status import container_id
 from kajitori.kubelet.pods.context import NodeContext
 from kajitori.kubelet.pods.lifecycle import decide, is_ending, needs_volumes
 from kajitori.kubelet.pods.log_links import link_log
+from kajitori.kubelet.pods.probing import PodProbes
 from kajitori.kubelet.pods.state import (
     PodEnd,
     PodState,
-    ProbeState,
-    container_named,
     kind_of,
-    reported_containers,
     reported_runs,
 )
 from kajitori.kubelet.pods.status import known_status, status_of
 from kajitori.kubelet.pods.status_writer import StatusWriter
-from kajitori.kubelet.pods.stops import StopReason
 from kajitori.kubelet.pods.termination_message import read_message, share_of
-from kajitori.kubelet.probes.prober import FIELDS, ProbeKind, Prober, Target
 from kajitori.kubelet.probes.throttle import Throttle
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, RuntimeFailure
@@ -78,7 +74,7 @@ class PodWorker:
         self._must_observe = True
         self._timer: Timer | None = None
         self._tasks: dict[Action, asyncio.Task[None]] = {}
-        self._probers: dict[str, asyncio.Task[None]] = {}
+        self._probes = PodProbes(context, self.state, self._actions.starter, self.record_event, self._wakeup.set)
         self._failures: dict[str, int] = {}
         """Consecutive failures, by the key of the action."""
         self._pace = Throttle()
@@ -225,10 +221,10 @@ class PodWorker:
         for timer in (self._timer, self._observe_timer):
             if timer is not None:
                 timer.cancel()
-        for task in (*self._tasks.values(), *self._probers.values()):
+        for task in self._tasks.values():
             task.cancel()
+        self._probes.close()
         self._status.close()
-        self._context.metrics.forget_probes(self.state.pod)
         # Clients that follow a log of this pod see by this that it is over.
         self.state.containers = {}
         for watcher in tuple(self._watchers):
@@ -316,7 +312,7 @@ class PodWorker:
         for known_id in (*(box.id for box in sandboxes), *(record.id for record in containers)):
             self._known(known_id, uid)
         self._recheck_ended()
-        self._sync_probers()
+        self._probes.sync()
         for watcher in tuple(self._watchers):
             watcher()
         return True
@@ -437,82 +433,3 @@ class PodWorker:
             is_unused_refresh = isinstance(action, RefreshVolume) and not needs_volumes(self.state)
             if (is_start or is_unused_refresh) and not task.cancelling():
                 task.cancel()
-
-    # --- probes
-
-    def _sync_probers(self) -> None:
-        """Keep one prober for each running container with probes, from the end of its postStart hook on."""
-        running = {record.id: record for record in self.state.running()}
-        for gone in [key for key in self._probers if key not in running]:
-            self._probers.pop(gone).cancel()
-        for record in running.values():
-            if record.id not in self.state.probes:
-                self._begin_probing(record)
-        if self.state.is_leaving or self.state.end:
-            return
-        for record in running.values():
-            container = container_named(self.state.spec, record.name)
-            if container is None or record.id in self._probers:
-                continue
-            has_probes = any(container.get(field) for field in FIELDS.values())
-            if has_probes and not self.state.is_starting(record.name):
-                self._probers[record.id] = self._start_prober(record, container)
-
-    def _begin_probing(self, record: ContainerRecord) -> None:
-        """Set a container's first verdicts. Those that an earlier agent has reported stay, so that a restart of the
-        agent makes no pod unready."""
-        container = container_named(self.state.spec, record.name) or {}
-        known = next(
-            (s for s in reported_containers(self.state.pod) if s.get("containerID") == container_id(record)),
-            None,
-        )
-        started = not container.get("startupProbe") or bool(known and known.get("started"))
-        ready = not container.get("readinessProbe") or bool(known and known.get("ready"))
-        self.state.probes[record.id] = ProbeState(started, ready, adopted=known is not None)
-
-    def _start_prober(self, record: ContainerRecord, container: Object) -> asyncio.Task[None]:
-        def ip() -> str:
-            ips = self._actions.starter.pod_ips
-            return ips[0] if ips else "127.0.0.1"
-
-        def verdict(kind: ProbeKind, passed: bool) -> None:
-            self._probed(record, kind, passed)
-
-        def failure(reason: str, message: str) -> None:
-            self.record_event("Warning", reason, message, record.name)
-
-        pod = self.state.pod
-        place = record.name, name_of(pod), namespace_of(pod)
-
-        def record_probe(kind: ProbeKind, result: str, took_s: float) -> None:
-            self._context.metrics.probes.add(str(kind), result, *place, self.state.uid)
-            self._context.metrics.probe_durations.add(took_s, str(kind), *place)
-
-        known = self.state.probes[record.id]
-        prober = Prober(
-            Target(record.id, container, ip, self._context.dial),
-            self._context.runtime,
-            self._context.clock,
-            record.started_s,
-            verdict,
-            failure,
-            lambda: record.id in self.state.stops or is_ending(self.state),
-            record_probe,
-            adopted=known.adopted,
-        )
-        return asyncio.get_running_loop().create_task(
-            prober.run(started=known.started, ready=known.ready), name=f"probes of {record.name}"
-        )
-
-    def _probed(self, record: ContainerRecord, kind: ProbeKind, passed: bool) -> None:
-        """Take in a probe's new verdict."""
-        probes = self.state.probes.get(record.id)
-        if probes is None:
-            return
-        if kind is ProbeKind.READINESS:
-            probes.ready = passed
-        elif kind is ProbeKind.STARTUP and passed:
-            probes.started = True
-        elif not passed:
-            self.state.request_stop(record, StopReason.STARTUP if kind is ProbeKind.STARTUP else StopReason.LIVENESS)
-        self._wakeup.set()

@@ -1,0 +1,121 @@
+"""Runs the probes of a pod's containers, and enters their verdicts into its state."""
+
+import asyncio
+from collections.abc import Callable
+
+from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.kubelet.pods.action_results import RecordEvent
+from kajitori.kubelet.pods.container_start import ContainerStarter
+from kajitori.kubelet.pods.container_status import container_id
+from kajitori.kubelet.pods.context import NodeContext
+from kajitori.kubelet.pods.lifecycle import is_ending
+from kajitori.kubelet.pods.state import (
+    PodState,
+    ProbeState,
+    container_named,
+    reported_containers,
+)
+from kajitori.kubelet.pods.stops import StopReason
+from kajitori.kubelet.probes.prober import FIELDS, ProbeKind, Prober, Target
+from kajitori.kubelet.runtime.interface import ContainerRecord
+
+
+class PodProbes:
+    def __init__(
+        self,
+        context: NodeContext,
+        state: PodState,
+        starter: ContainerStarter,
+        record_event: RecordEvent,
+        changed: Callable[[], None],
+    ) -> None:
+        """`changed` is called after each new verdict."""
+        self._context = context
+        self._state = state
+        self._starter = starter
+        self._record_event = record_event
+        self._changed = changed
+        self._probers: dict[str, asyncio.Task[None]] = {}
+        """By container id."""
+
+    def close(self) -> None:
+        for task in self._probers.values():
+            task.cancel()
+        self._context.metrics.forget_probes(self._state.pod)
+
+    def sync(self) -> None:
+        """Keep one prober for each running container with probes, from the end of its postStart hook on."""
+        running = {record.id: record for record in self._state.running()}
+        for gone in [key for key in self._probers if key not in running]:
+            self._probers.pop(gone).cancel()
+        for record in running.values():
+            if record.id not in self._state.probes:
+                self._begin_probing(record)
+        if self._state.is_leaving or self._state.end:
+            return
+        for record in running.values():
+            container = container_named(self._state.spec, record.name)
+            if container is None or record.id in self._probers:
+                continue
+            has_probes = any(container.get(field) for field in FIELDS.values())
+            if has_probes and not self._state.is_starting(record.name):
+                self._probers[record.id] = self._start_prober(record, container)
+
+    def _begin_probing(self, record: ContainerRecord) -> None:
+        """Set a container's first verdicts. Those that an earlier agent has reported stay, so that a restart of the
+        agent makes no pod unready."""
+        container = container_named(self._state.spec, record.name) or {}
+        known = next(
+            (s for s in reported_containers(self._state.pod) if s.get("containerID") == container_id(record)),
+            None,
+        )
+        started = not container.get("startupProbe") or bool(known and known.get("started"))
+        ready = not container.get("readinessProbe") or bool(known and known.get("ready"))
+        self._state.probes[record.id] = ProbeState(started, ready, adopted=known is not None)
+
+    def _start_prober(self, record: ContainerRecord, container: Object) -> asyncio.Task[None]:
+        def ip() -> str:
+            ips = self._starter.pod_ips
+            return ips[0] if ips else "127.0.0.1"
+
+        def verdict(kind: ProbeKind, passed: bool) -> None:
+            self._probed(record, kind, passed)
+
+        def failure(reason: str, message: str) -> None:
+            self._record_event("Warning", reason, message, record.name)
+
+        pod = self._state.pod
+        place = record.name, name_of(pod), namespace_of(pod)
+
+        def record_probe(kind: ProbeKind, result: str, took_s: float) -> None:
+            self._context.metrics.probes.add(str(kind), result, *place, self._state.uid)
+            self._context.metrics.probe_durations.add(took_s, str(kind), *place)
+
+        known = self._state.probes[record.id]
+        prober = Prober(
+            Target(record.id, container, ip, self._context.dial),
+            self._context.runtime,
+            self._context.clock,
+            record.started_s,
+            verdict,
+            failure,
+            lambda: record.id in self._state.stops or is_ending(self._state),
+            record_probe,
+            adopted=known.adopted,
+        )
+        return asyncio.get_running_loop().create_task(
+            prober.run(started=known.started, ready=known.ready), name=f"probes of {record.name}"
+        )
+
+    def _probed(self, record: ContainerRecord, kind: ProbeKind, passed: bool) -> None:
+        """Take in a probe's new verdict."""
+        probes = self._state.probes.get(record.id)
+        if probes is None:
+            return
+        if kind is ProbeKind.READINESS:
+            probes.ready = passed
+        elif kind is ProbeKind.STARTUP and passed:
+            probes.started = True
+        elif not passed:
+            self._state.request_stop(record, StopReason.STARTUP if kind is ProbeKind.STARTUP else StopReason.LIVENESS)
+        self._changed()
