@@ -45,3 +45,11 @@ async def test_a_pod_past_its_deadline_does_not_wait_for_an_image(node, monkeypa
     await node.advance(12)
     assert (await node.pod())["status"]["reason"] == "DeadlineExceeded"
     assert not any(box.ready for box in node.runtime.boxes.values())
+
+
+async def test_a_pod_that_the_node_ends_is_not_ready_during_its_grace_period(node):
+    node.runtime.ignores_sigterm.add("main")
+    await node.create(pod_object(activeDeadlineSeconds=10))
+    await node.advance(12)
+    pod = await node.pod()
+    assert (pod["status"]["phase"], condition_is(pod, "Ready")) == ("Running", False)

@@ -128,16 +128,22 @@ def has_ended_for_good(state: PodState, container: Object) -> bool:
 def is_interrupted(state: PodState, container: Object, record: ContainerRecord) -> bool:
     """Whether the node stopped this run for a reason that makes the container run again, whatever its exit code."""
     reason = state.stops.get(record.id)
-    return reason is not None and restart_policy_of(state.spec, container) in STOP_RULES[reason].restarts_under
+    if reason is None:
+        return False
+    rule = STOP_RULES[reason]
+    return restart_policy_of(state.spec, {} if rule.follows_pod else container) in rule.restarts_under
 
 
 def init_failed(state: PodState) -> bool:
     """Whether an init container has failed and will not be tried again."""
     for container in state.spec.get("initContainers") or ():
         record = state.latest(container["name"])
-        has_failed = record is not None and record.state is ContainerState.EXITED and record.exit_code != 0
-        if has_failed and not is_sidecar(container):
-            return not restarts(state.spec, container, record, init=True)
+        if record is None or is_sidecar(container):
+            continue
+        if record.state is ContainerState.EXITED and record.exit_code != 0:
+            return not restarts(state.spec, container, record, init=True) and not is_interrupted(
+                state, container, record
+            )
     return False
 
 
@@ -286,9 +292,7 @@ def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None
 
 def _is_stopped_elsewhere(state: PodState, record: ContainerRecord, reason: StopReason) -> bool:
     """Whether the stop is part of a larger step, which has its own order and grace period."""
-    if reason is StopReason.POST_START:
-        return state.is_starting(record.name)
-    return reason in (StopReason.LOST_SANDBOX, StopReason.RESTART_ALL)
+    return state.is_stopped_by_its_start(record) or reason in (StopReason.LOST_SANDBOX, StopReason.RESTART_ALL)
 
 
 def _resize(state: PodState, plan: Plan) -> None:

@@ -153,6 +153,10 @@ class PodState:
         """Whether a container runs, or a start in progress may still make one run."""
         return any(self.running()) or any(self.is_starting(each["name"]) for each in containers_of(self.spec))
 
+    def is_stopped_by_its_start(self, record: ContainerRecord) -> bool:
+        """Whether the action that started this run is stopping it, because its postStart hook has failed."""
+        return self.stops.get(record.id) is StopReason.POST_START and self.is_starting(record.name)
+
     def request_stop(self, record: ContainerRecord, reason: StopReason) -> None:
         """Note that a running container is to stop, if the reason applies to its kind. The first reason stays."""
         if kind_of(self.spec, record.name) in STOP_RULES[reason].kinds:

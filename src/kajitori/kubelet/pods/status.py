@@ -279,7 +279,8 @@ def _sidecars(state: PodState) -> set[str]:
 
 def _containers_ready(state: PodState, phase: str, inits: list[Object], mains: list[Object]) -> Object:
     kind = "ContainersReady"
-    if phase in TERMINAL:
+    # A pod that the node ends must get no more traffic during its grace period.
+    if phase in TERMINAL or state.end is not None:
         reason = "PodCompleted" if phase == "Succeeded" else "PodFailed"
         return {"type": kind, "status": "False", "reason": reason}
     sidecars = _sidecars(state)

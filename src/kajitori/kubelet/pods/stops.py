@@ -32,6 +32,8 @@ class StopRule:
     """The message of the event, with `{}` for the container's name."""
     probe: str = ""
     """The field of the probe, whose own grace period applies."""
+    follows_pod: bool = False
+    """Whether `restarts_under` means the pod's policy, even for a container that has its own."""
 
 
 _LASTING = (ContainerKind.MAIN, ContainerKind.SIDECAR)
@@ -48,7 +50,9 @@ STOP_RULES = {
     StopReason.POST_START: StopRule(_LASTING, (), "FailedPostStartHook"),
     StopReason.NEW_DEFINITION: StopRule(_LASTING, _ANY_POLICY, "Container {} definition changed, will be restarted"),
     StopReason.RESIZE: StopRule(_LASTING, _ANY_POLICY, "Container {} resize requires restart"),
-    StopReason.LOST_SANDBOX: StopRule((*_LASTING, ContainerKind.INIT), _UNLESS_NEVER, "Stopping container {}"),
+    StopReason.LOST_SANDBOX: StopRule(
+        (*_LASTING, ContainerKind.INIT), _UNLESS_NEVER, "Stopping container {}", follows_pod=True
+    ),
     # Its record is removed, so the container starts again as if it had never run.
     StopReason.RESTART_ALL: StopRule((*_LASTING, ContainerKind.INIT), (), "Stopping container {}"),
 }

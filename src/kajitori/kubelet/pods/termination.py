@@ -89,7 +89,8 @@ def kill_all(state: PodState, deadline_s: float, plan: Plan, now_s: float) -> No
     running = {record.name for record in state.running()}
     for record in state.running():
         is_its_turn = running.isdisjoint(_before(state.spec, record.name))
-        kill(state, record, deadline_s, "", plan, now_s, is_its_turn=is_its_turn)
+        if not state.is_stopped_by_its_start(record):
+            kill(state, record, deadline_s, "", plan, now_s, is_its_turn=is_its_turn)
 
 
 def _before(spec: Object, name: str) -> Iterator[str]:
