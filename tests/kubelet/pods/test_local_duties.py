@@ -160,3 +160,13 @@ async def test_a_deleted_log_is_reopened(node):
     next(node.config.pod_logs_dir.glob("*/main/0.log")).unlink()
     await node.advance(10)
     assert node.runtime.done("reopen_log") == [("main",)]
+
+
+async def test_a_new_agent_restarts_a_container_with_variables_from_a_config_map_without_a_request(node):
+    await node.client.create(CONFIG_MAP, {"metadata": {"name": "settings"}, "data": {"LEVEL": "1"}}, "default")
+    await node.create(pod_object(containers=[container(envFrom=[{"configMapRef": {"name": "settings"}}])]))
+    wire = await connect_by_wire(node)
+    with wire.silence():
+        node.runtime.exit(node.runtime.running("main").id, 1)
+        await node.advance(1)
+        assert ("LEVEL", "1") in node.runtime.configs[node.runtime.running("main").id].env

@@ -14,7 +14,9 @@ from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.nodes.configurations import kubelet_config
 from kajitori.cluster.nodes.teardown import stop_node
 from kajitori.kit.clock import SystemClock
+from kajitori.kubelet.node.leftovers import task_ids
 from kajitori.kubelet.node.purge import terminate_containers
+from kajitori.kubelet.pods.stop_notes import note_power_off
 
 GRACE_S = 30.0
 """The default `terminationGracePeriodSeconds` of a pod."""
@@ -25,6 +27,7 @@ async def stop_containers(layout: Layout) -> None:
 
     async def stop(node: str) -> None:
         config = kubelet_config(layout, record, node)
+        note_power_off(config, task_ids(config.containerd))
         await terminate_containers(config.containerd, config.cgroup, SystemClock(), GRACE_S)
         await stop_node(layout, record, node, purge=False)
 

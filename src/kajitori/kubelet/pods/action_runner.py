@@ -64,7 +64,7 @@ class PodActions:
         self._record_event = record_event
         self._volumes = VolumeActions(context, state, record_event)
         self._tear_down = TearDownActions(context, state, self._volumes, record_event)
-        self._notes = StopNotes(context.config.pod_dir(state.uid), state)
+        self._notes = StopNotes(context.config, state)
         self._notes.load()
         self.starter = ContainerStarter(context, state, self._volumes.volumes)
         self.allocating: asyncio.Task[None] | None = None

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import Object, namespace_of, uid_of
-from kajitori.api.objects.pods import ContainerKind
+from kajitori.api.objects.pods import ContainerKind, containers_of
 from kajitori.client.interface import Disconnected
 from kajitori.kubelet.cgroups.limits import container_limits, container_resources
 from kajitori.kubelet.devices.edits import DeviceProblem
@@ -48,6 +48,7 @@ from kajitori.kubelet.volumes.sub_path import WrongSubPath
 
 CONFIG_RETRY_S = 5.0
 CREATE_RETRY_S = 10.0
+_RESOURCES = {"ConfigMap": CONFIG_MAP, "Secret": SECRET}
 
 RecordEvent = Callable[[str, str, str], None]
 Response = TypeVar("Response")
@@ -100,6 +101,15 @@ class ContainerStarter:
             record_event("Warning", "Failed", f"Error: {text}")
             raise StartProblem("CreateContainerConfigError", text, CONFIG_RETRY_S) from None
         return await self._create_and_start(pod, container, resolved, sandbox, record_event)
+
+    def watch_references(self) -> None:
+        """Watch the ConfigMaps and Secrets that a start of the pod's containers reads. For containers that an earlier
+        agent has started, a restart would otherwise have to ask the API server."""
+        pod = self._state.pod
+        found = {reference for container in containers_of(pod["spec"]) for reference in _references(container)}
+        found |= {("Secret", each["name"]) for each in pod["spec"].get("imagePullSecrets") or () if each.get("name")}
+        for kind, name in sorted(found):
+            self._context.objects.watch(uid_of(pod), _RESOURCES[kind], namespace_of(pod), name)
 
     async def _restore_volumes(self, pod: Object, container: Object, record_event: RecordEvent) -> None:
         """Set up those of the container's volumes again whose directory has vanished. The runtime would silently make
@@ -188,12 +198,12 @@ class ContainerStarter:
         return health.handlers.get(handler, HandlerFeatures())
 
     async def _environment(self, pod: Object, container: Object) -> dict[str, str]:
-        """ConfigMaps and Secrets are fetched first, so that the code with the rules need not wait for anything."""
+        """The container's variables. ConfigMaps and Secrets are fetched first, so that the code with the rules need not
+        wait for anything."""
         namespace = namespace_of(pod)
         found: dict[tuple[str, str], Object | None] = {}
         for kind, name in _references(container):
-            resource = CONFIG_MAP if kind == "ConfigMap" else SECRET
-            found[kind, name] = await self._context.objects.get(uid_of(pod), resource, namespace, name)
+            found[kind, name] = await self._context.objects.get(uid_of(pod), _RESOURCES[kind], namespace, name)
         links = pod["spec"].get("enableServiceLinks", True)
         return container_environment(
             container,
@@ -280,6 +290,7 @@ async def _whole(call: Coroutine[Any, Any, Response]) -> Response:
 
 
 def _references(container: Object) -> set[tuple[str, str]]:
+    """The kind and name of each ConfigMap and Secret from which the container gets variables."""
     found = set()
     for source in container.get("envFrom") or ():
         for key, kind in (("configMapRef", "ConfigMap"), ("secretRef", "Secret")):

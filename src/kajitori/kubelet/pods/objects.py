@@ -39,11 +39,11 @@ class WatchedObjects:
         self._users: dict[_Name, set[str]] = {}
 
     async def get(self, pod_uid: str, resource: Resource, namespace: str, name: str) -> Object | None:
-        """Reads from the watch once that has listed; until then from the server, so that the first use waits for one
-        request only."""
+        """The object, or None if it does not exist. It comes from the watch once that has listed; until then from the
+        server, so that the first use waits for one request only."""
         if resource.plural not in WATCHED:
             return await self._fetch(resource, namespace, name)
-        informer = self._watch(pod_uid, resource, namespace, name)
+        informer = self.watch(pod_uid, resource, namespace, name)
         if informer.has_synced:
             return informer.get(ObjectKey(namespace, name))
         return await self._fetch(resource, namespace, name)
@@ -54,7 +54,8 @@ class WatchedObjects:
         except NotFound:
             return None
 
-    def _watch(self, pod_uid: str, resource: Resource, namespace: str, name: str) -> Informer:
+    def watch(self, pod_uid: str, resource: Resource, namespace: str, name: str) -> Informer:
+        """Keep a ConfigMap or Secret in memory until the pod is released."""
         key = _Name(resource.plural, namespace, name)
         self._users.setdefault(key, set()).add(pod_uid)
         informer = self._informers.get(key)

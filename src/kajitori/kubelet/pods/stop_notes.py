@@ -2,26 +2,50 @@
 
 import json
 import logging
+from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import asdict
-from pathlib import Path
 
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import is_static
 from kajitori.kit.files import replace_file
+from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.state import PodEnd, PodState
 from kajitori.kubelet.pods.stops import StopReason
 
 logger = logging.getLogger(__name__)
 
 
+POWER_OFF = "power-off-stops"
+"""In the agent's directory: the ids of the containers that were stopped at the machine's last shutdown."""
+
+
+def note_power_off(config: KubeletConfig, container_ids: Iterable[str]) -> None:
+    """Call this before these containers get SIGTERM while no agent runs. They then count as having lost their sandbox,
+    whatever their exit codes."""
+    try:
+        replace_file(config.root_dir / POWER_OFF, " ".join(container_ids).encode(), durable=True)
+    except OSError as error:
+        logger.warning("cannot note the containers that the shutdown stops: %s", error)
+
+
 class StopNotes:
-    def __init__(self, pod_dir: Path, state: PodState) -> None:
-        self._path = pod_dir / "stops.json"
+    def __init__(self, config: KubeletConfig, state: PodState) -> None:
+        self._path = config.pod_dir(state.uid) / "stops.json"
+        self._power_off = config.root_dir / POWER_OFF
         self._state = state
         self._saved = self._document()
 
     def load(self) -> None:
         """Enter the notes of an earlier agent into the state. Without readable ones, exit codes alone decide."""
+        self._load_own()
+        with suppress(OSError, ValueError):
+            # The state drops the ids of other pods at its first observation.
+            self._state.stops = (
+                dict.fromkeys(self._power_off.read_text().split(), StopReason.LOST_SANDBOX) | self._state.stops
+            )
+
+    def _load_own(self) -> None:
         try:
             notes = json.loads(self._path.read_bytes())
             stops = {container_id: StopReason(reason) for container_id, reason in notes["containers"].items()}

@@ -194,7 +194,10 @@ class PodWorker:
 
     async def run(self) -> None:
         """Runs until the pod is gone from the node and from the API."""
-        clock, reported = self._context.clock, (self.state.pod.get("status") or {}).get("startTime")
+        clock = self._context.clock
+        reported = (self.state.pod.get("status") or {}).get("startTime")
+        if reported and not is_ending(self.state):
+            self._actions.starter.watch_references()
         self.state.started_s = parse_timestamp(reported) if reported else clock.now()
         self.state.began_s = self._monotonic(self.state.started_s)
         self._wakeup.set()
