@@ -141,9 +141,8 @@ def init_failed(state: PodState) -> bool:
         if record is None or is_sidecar(container):
             continue
         if record.state is ContainerState.EXITED and record.exit_code != 0:
-            return not restarts(state.spec, container, record, init=True) and not is_interrupted(
-                state, container, record
-            )
+            is_retried = restarts(state.spec, container, record, init=True) or is_interrupted(state, container, record)
+            return not is_retried
     return False
 
 
@@ -292,7 +291,9 @@ def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None
 
 def _is_stopped_elsewhere(state: PodState, record: ContainerRecord, reason: StopReason) -> bool:
     """Whether the stop is part of a larger step, which has its own order and grace period."""
-    return state.is_stopped_by_its_start(record) or reason in (StopReason.LOST_SANDBOX, StopReason.RESTART_ALL)
+    if reason is StopReason.LOST_SANDBOX:
+        return state.sandbox is None
+    return reason is StopReason.RESTART_ALL or state.is_stopped_by_its_start(record)
 
 
 def _resize(state: PodState, plan: Plan) -> None:
