@@ -35,7 +35,7 @@ MOMENTS = {
 def lessons(page: Page, only: str = "") -> Iterator[str]:
     """Yields a name whenever the page is worth a picture."""
     panel = Panel(page)
-    page.locator(".lessons").wait_for()
+    page.locator(".lessons").first.wait_for()
     yield "00-list"
     for name, (title, steps, command) in MOMENTS.items():
         if only and only not in name:

@@ -2,13 +2,15 @@
 
 import json
 import re
+from base64 import b64decode
 
 import pytest
 
 from kajitori.app.playground.linking import SOURCES
 from kajitori.learn.containers.node.packages import PACKAGES
+from kajitori.learn.course.catalogue import REAL_APPLICATION, built_in
 from kajitori.learn.playground.store import SavedStorage
-from tests.support.course import exhaustive, learning
+from tests.support.course import driven, exhaustive, learning
 
 pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 DATABASE = """
@@ -161,3 +163,16 @@ async def test_the_manuals_example_has_its_output():
     commands, output = re.findall(r"(?s)```\w+\n(.*?)```", page)
     async with learning() as learner:
         assert (await learner.do(commands)).endswith(output)
+
+
+@exhaustive
+async def test_the_page_of_the_lessons_application_has_the_learners_language():
+    lesson = next(each for each in built_in() if each.name == REAL_APPLICATION)
+    async with learning() as learner:
+        await learner.start(lesson.name)
+        for step in lesson.steps[:3]:
+            learner.shell.context.files.update(step.files)
+            await learner.do(step.solution.source, 15)
+        for language, button in {"en": "Add", "ja": "追加"}.items():
+            page = await driven(learner.clock, learner.browser.fetch("notes.localhost", "GET", [], "", "", language))
+            assert f"<button>{button}</button>" in b64decode(page["body"]).decode()

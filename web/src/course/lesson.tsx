@@ -1,7 +1,7 @@
 /** One lesson: its start page, or its steps. */
 import { useEffect, useState } from "preact/hooks";
 import { canWrite } from "../api/cluster";
-import type { Lesson, LessonSummary } from "../api/course-types";
+import type { Lesson, LessonStep, LessonSummary } from "../api/course-types";
 import { call } from "../api/http";
 import { useAction } from "../api/use-action";
 import { useCall } from "../api/use-call";
@@ -19,15 +19,16 @@ import { Step } from "./step";
 import { type Mark, NamespaceNote, pageOf, StepList } from "./step-list";
 import { TimedSteps } from "./timed";
 
+const hasFiles = (step: LessonStep) => Object.keys(step.files).length > 0;
+
 function begin(lesson: Lesson, run: string): void {
   const { name, namespace, steps, minutes, isTimed } = lesson;
-  const hasFiles = steps.some((step) => Object.keys(step.files).length > 0);
   const attempt = isTimed ? { lesson: name, steps: steps.length, endsAt: Date.now() + minutes * 60_000 } : undefined;
-  progress.value = { run, step: 0, memory: {}, folder: hasFiles ? namespace : undefined, attempt };
+  progress.value = { run, step: 0, memory: {}, folder: steps.some(hasFiles) ? namespace : undefined, attempt };
   scoringProblem.value = null;
   showsTerminal.value = true;
-  showsEditor.value = false;
   for (const step of isTimed ? steps : steps.slice(0, 1)) openFiles(step);
+  showsEditor.value = steps[0] !== undefined && hasFiles(steps[0]);
   showPane("lesson");
   navigate(pageOf(lesson));
 }

@@ -4,10 +4,11 @@ import { t } from "../lib/text";
 import { Dialog, ShellLine } from "../ui/controls";
 import { Table } from "../ui/layout";
 
-/** How the terminal's programs and notes say that something is missing, in both languages. */
+/** How programs and notes say that something is missing. The note on a lesson's made-up image does not count. */
 export const SAYS_MISSING =
-  /not available (here|in the playground)|not simulated|ここでは.{0,60}使えません|シミュレートされていません/;
+  /not available (here|in the playground)|(?<!programs are )not simulated|ここでは.{0,60}使えません|(?<!中のプログラムは)シミュレートされていません/;
 
+const START = ['pipx install ".[node]"', "kajitori up --detach --wait", "kajitori kubeconfig --merge"];
 const SUBSTITUTES: [tutorial: string, kajitori: string][] = [
   ["minikube start, k3d cluster create", "kajitori up --detach --wait"],
   ["minikube service NAME", "kubectl port-forward service/NAME 8080:PORT"],
@@ -34,7 +35,9 @@ export function RealClusterNote() {
               "本物のクラスターでは、どのイメージも動き、Helmなどのツールも使えます。Linuxでは、Kajitoriのリポジトリをクローンして次を実行します。",
             )}
           </p>
-          <ShellLine line={'pipx install ".[node]" && kajitori up --detach --wait && kajitori kubeconfig --merge'} />
+          {START.map((line) => (
+            <ShellLine key={line} line={line} />
+          ))}
           <p>
             {t(
               "Then follow a tutorial for minikube or k3d. Its kubectl and Helm commands stay the same; replace these:",

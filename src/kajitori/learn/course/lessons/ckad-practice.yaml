@@ -60,13 +60,13 @@ setup:
   metadata: {name: orders}
   spec:
     selector: {matchLabels: {app: orders}}
-    template: {metadata: {labels: {app: orders}}, spec: {containers: [{name: orders, image: "orders:1"}]}}
+    template: {metadata: {labels: {app: orders}}, spec: {containers: [{name: orders, image: "app:1"}]}}
 - apiVersion: apps/v1
   kind: Deployment
   metadata: {name: thumbnails}
   spec:
     selector: {matchLabels: {app: thumbnails}}
-    template: {metadata: {labels: {app: thumbnails}}, spec: {containers: [{name: thumbnails, image: "thumbnails:1"}]}}
+    template: {metadata: {labels: {app: thumbnails}}, spec: {containers: [{name: thumbnails, image: "app:1"}]}}
 - apiVersion: apps/v1
   kind: Deployment
   metadata: {name: catalog}
@@ -74,10 +74,10 @@ setup:
     selector: {matchLabels: {app: catalog}}
     template: {metadata: {labels: {app: catalog}}, spec: {containers: [{name: catalog, image: "nginx:1.27"}]}}
 - {apiVersion: v1, kind: Service, metadata: {name: catalog}, spec: {selector: {app: catalogue}, ports: [{port: 80, targetPort: 8080}]}}
-- {apiVersion: v1, kind: Pod, metadata: {name: docs, labels: {app: docs}}, spec: {containers: [{name: docs, image: "docs:1", ports: [{containerPort: 8080}]}]}}
-- {apiVersion: v1, kind: Pod, metadata: {name: ledger, labels: {app: ledger}}, spec: {containers: [{name: ledger, image: "ledger:1"}]}}
-- {apiVersion: v1, kind: Pod, metadata: {name: cashier, labels: {role: cashier}}, spec: {containers: [{name: client, image: "client:1"}]}}
-- {apiVersion: v1, kind: Pod, metadata: {name: visitor, labels: {role: visitor}}, spec: {containers: [{name: client, image: "client:1"}]}}
+- {apiVersion: v1, kind: Pod, metadata: {name: docs, labels: {app: docs}}, spec: {containers: [{name: docs, image: "app:1", ports: [{containerPort: 8080}]}]}}
+- {apiVersion: v1, kind: Pod, metadata: {name: ledger, labels: {app: ledger}}, spec: {containers: [{name: ledger, image: "app:1"}]}}
+- {apiVersion: v1, kind: Pod, metadata: {name: cashier, labels: {role: cashier}}, spec: {containers: [{name: client, image: "app:1"}]}}
+- {apiVersion: v1, kind: Pod, metadata: {name: visitor, labels: {role: visitor}}, spec: {containers: [{name: client, image: "app:1"}]}}
 steps:
 # Application design and build
 - title: {en: A scheduled task, ja: 定期実行}
