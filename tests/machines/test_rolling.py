@@ -199,6 +199,16 @@ async def test_a_drain_that_a_budget_blocks_runs_no_command_and_is_undone(machin
     assert not command.calls and not await cordoned(machines) and await pods(machines) == before
 
 
+async def test_a_run_that_has_lost_its_lock_leaves_the_cordon_to_the_other(machines):
+    await machines.cluster.apply([app(pod=f"nodeSelector: {{kubernetes.io/hostname: {TWO}}}"), budget(1)])
+    run = Command(machines).start(drain=True, timeout_s=60)
+    await machines.cluster.advance(30)
+    await machines.cluster.client.patch(LEASE, NAME, {"spec": {"holderIdentity": "c"}}, NAMESPACE)
+    with pytest.raises(CommandError):
+        await machines.finish(run)
+    assert await cordoned(machines) == [TWO]
+
+
 async def test_pods_that_do_not_come_back_stop_the_run(machines):
     await machines.cluster.apply([app(pod=f"nodeSelector: {{kubernetes.io/hostname: {TWO}}}")])
     await machines.cluster.advance(10)

@@ -31,6 +31,7 @@ def examine(lines, *words, **about_pod):
         ("2026/01/02 03:04:05 cannot open the debug port", Severity.FAILURE),
         ("debug server: connection refused", Severity.FAILURE),
         ("failed to send the INFO command: timed out", Severity.FAILURE),
+        ("cannot send INFO: timed out", Severity.FAILURE),
         ("could not show the warning: denied", Severity.FAILURE),
         ("cannot set log level info: permission denied", Severity.FAILURE),
         ("GET /debug/vars failed: refused", Severity.FAILURE),

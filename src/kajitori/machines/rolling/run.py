@@ -31,6 +31,7 @@ from kajitori.machines.survey import read_survey
 HEALTH_LIMIT_S = 120.0
 """How long a run waits for a cluster that is unhealthy for a reason of its own."""
 BRIEF_S = 10.0
+"""How long a run retries a write that is useless if it is late, or that only cleans up."""
 SSH_DISCONNECTED = 255
 """The exit code of ssh when a reboot cuts its connection."""
 _PHASES: dict[Phase, str] = {
@@ -79,7 +80,7 @@ class RollingRun:
             while remaining := self._remaining():
                 await self._take_turn(remaining[0], lock, execute)
         except (CommandError, asyncio.CancelledError):
-            await self._report_stop()
+            await self._report_stop(lock)
             raise
         finally:
             renewal.cancel()
@@ -116,15 +117,16 @@ class RollingRun:
         for machine in remaining if self._options.drain else ():
             for text in (await self._workloads.read_drain_plan(machine)).warnings():
                 report(f"{machine.name}: {text}")
-        if not plan.obstacles(self._survey, self._options):  # otherwise the loss may pass
-            for text in filter(None, map(self._forbidden_downtime, remaining)):
-                raise CommandError(text)
+        downtime = next(filter(None, map(self._forbidden_downtime, remaining)), "")
+        # In an unhealthy cluster, the server that is missing for the quorum may still come back.
+        if downtime and not plan.obstacles(self._survey, self._options):
+            raise CommandError(downtime)
 
     def _forbidden_downtime(self, machine: Machine) -> str:
         downtime = plan.downtime_without(machine, self._survey)
-        return (
-            f"{downtime}: add --allow-downtime to accept that" if downtime and not self._options.allow_downtime else ""
-        )
+        if not downtime or self._options.allow_downtime:
+            return ""
+        return f"{downtime}: add --allow-downtime to accept that"
 
     async def _take_turn(self, machine: Machine, lock: RunLock, execute: Execute) -> None:
         name, began_s = machine.name, self._clock.monotonic()
@@ -243,13 +245,15 @@ class RollingRun:
     async def _wait(self, check: Check, goal: str, settle_s: float = 0.0) -> None:
         await wait_until(check, self._clock, goal=goal, limit_s=self._options.timeout_s, settle_s=settle_s)
 
-    async def _report_stop(self) -> None:
+    async def _report_stop(self, lock: RunLock) -> None:
         """Says what state each machine is in. One whose command has not run gets its pods back."""
         turn = self._progress.turn
         begun = self._survey.machine(turn.machine) if turn else None
         is_uncordoned = False
         if turn and begun and turn.phase == "preparing":
-            is_uncordoned = await self._clean_up(partial(self._uncordon, begun))
+            # A run that has taken over the lock relies on the cordon.
+            has_lock = await self._clean_up(partial(lock.save, self._progress))
+            is_uncordoned = has_lock and await self._clean_up(partial(self._uncordon, begun))
         report("the run has stopped; the same command continues it:")
         for machine in self._selected:
             state = "done" if machine.name in self._progress.done else "not begun"

@@ -99,7 +99,8 @@ def _stands_as_level(before: str, word: str, after: str) -> bool:
     words_before = _PLAIN_WORD.findall(_DATE_WORD.sub("", _BRACKETED.sub("", before)))
     is_enclosed = after.lstrip()[:1] in ("]", ">", "|") and before.rstrip()[-1:] in ("[", "<", "|", ":")
     if word.isupper() or is_enclosed:
-        return len(words_before) <= _NAMES_MAX and not _WORDS[Severity.MENTION].search(" ".join(words_before))
+        is_in_message = any(words.search(" ".join((*words_before, ""))) for words in _WORDS.values())
+        return len(words_before) <= _NAMES_MAX and not is_in_message
     is_set_apart = after.startswith((":", "\t", "  ", " [", " -")) or (before[-1:].isspace() and after[:1].isspace())
     return is_set_apart and not words_before
 
