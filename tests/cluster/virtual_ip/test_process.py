@@ -111,6 +111,8 @@ async def test_a_holder_without_a_quorum_is_quiet_and_yields_only_to_one_that_an
     running.open.add("127.0.0.1:6443")
     assert await score_after(running, 2, announcement) == 150
     running.segment.announce.assert_called_with("192.0.2.9")
+    running.open.remove("127.0.0.1:6443")
+    assert await score_after(running, 1.5) == 50, "the server that has announced last keeps the address"
 
 
 async def test_a_server_that_does_not_hold_the_address_never_announces_it(running):

@@ -153,6 +153,9 @@ class _Candidate:
         if is_due and self._candidacy.serves_api and is_held_here(self._record):
             segment.announce(self._record.virtual_ip)
             self._announced_s = now_s
+            # The others now stand by for this server. If it also did for an earlier holder, a loss of the quorum would
+            # leave the address without any.
+            self._candidacy.heard_holder_s = -math.inf
             if rivals:
                 self._has_rival.set()
 
