@@ -23,7 +23,7 @@ AT_A_TIME = 10
 """The pods that a rollout replaces, or a Job runs, at a time. A StatefulSet replaces one."""
 NAME = "web"
 LABELS = {"app.kubernetes.io/instance": "shop", "app.kubernetes.io/name": NAME}
-_POLL_S = 0.25
+_POLL_S, _STEP_MAX_S = 0.25, 1800.0
 
 
 def nodes_for(workload: str, size: int) -> list[NodeShape]:
@@ -161,8 +161,11 @@ class Application:
                 await self._sleep(_POLL_S)
 
     async def _until(self, holds: Callable[[], Awaitable[bool]]) -> None:
-        while not await holds():
+        for _ in range(int(_STEP_MAX_S / _POLL_S)):
+            if await holds():
+                return
             await self._sleep(_POLL_S)
+        raise TimeoutError(f"{self._resource.kind} {NAME} has not finished a step within {_STEP_MAX_S:g} s")
 
     async def _is_ready(self) -> bool:
         return is_rolled_out(await self._client.get(self._resource, NAME, self._namespace), self._size)

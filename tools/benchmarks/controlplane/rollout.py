@@ -1,6 +1,6 @@
 """Measures the rolling update of one large Deployment behind a Service, with our controllers and with upstream's.
 
-    ./run bench rollout [--upstream PROGRAM] [--pods N] [--case NAME]
+    ./run bench rollout [--upstream PROGRAM] [--against COMMIT] [--pods N] [--case NAME]
 
 PROGRAM is a kube-controller-manager, which runs without client rate limits. Both sides have our API server, scheduler
 and simulated nodes, and a new cluster for each case. Kajitori's CPU time and memory include the scheduler, which
@@ -24,6 +24,7 @@ from kajitori.client.http import DirectClient
 from kajitori.client.interface import PatchType
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
+from tools.benchmarks.against import export_source
 from tools.benchmarks.controlplane.application import is_rolled_out
 from tools.benchmarks.controlplane.workloads import deployment
 from tools.benchmarks.lib.work import until
@@ -99,11 +100,17 @@ def measure(pods: int, surge: int | str, upstream: Path | None = None, source: P
         return uvloop.run(_roll_out(kubeconfig, pid, pods, surge))
 
 
+def _print_beside(ours: Result, name: str, theirs: Result) -> None:
+    ratios = " | ".join(f"{own / other:.2f}" for own, other in zip(ours, theirs, strict=True))
+    print(f"| | {name} | {theirs} |\n| | ratio | {ratios} |", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(
         prog="./run bench rollout", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--upstream", type=Path, metavar="PROGRAM", help="also measure this kube-controller-manager")
+    parser.add_argument("--against", metavar="COMMIT", help="also measure this commit of Kajitori")
     parser.add_argument("--pods", type=int, default=2000, help="replicas (default 2000)")
     parser.add_argument("--case", choices=CASES, action="append", metavar="SURGE", help="20 or 25%% (default: both)")
     arguments = parser.parse_args()
@@ -118,9 +125,11 @@ def main() -> None:
         ours = measure(arguments.pods, CASES[case])
         print(f"| `maxSurge: {case}` | Kajitori | {ours} |", flush=True)
         if arguments.upstream:
-            theirs = measure(arguments.pods, CASES[case], arguments.upstream)
-            ratios = " | ".join(f"{own / other:.2f}" for own, other in zip(ours, theirs, strict=True))
-            print(f"| | upstream | {theirs} |\n| | ratio | {ratios} |", flush=True)
+            _print_beside(ours, "upstream", measure(arguments.pods, CASES[case], upstream=arguments.upstream))
+        if arguments.against:
+            with export_source(arguments.against) as source:
+                measure(1, CASES[case], source=source)  # compiles the modules, which would cost time and memory
+                _print_beside(ours, arguments.against, measure(arguments.pods, CASES[case], source=source))
 
 
 if __name__ == "__main__":

@@ -15,6 +15,8 @@ from pathlib import Path
 
 import uvloop
 
+from kajitori.api.kinds.storage import STORAGE_CLASS
+from kajitori.api.objects import local_path
 from kajitori.client.cache import Cache
 from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.informer import without_managers
@@ -102,6 +104,8 @@ async def _cost(step: Callable[[], Awaitable[int]], pids: Mapping[str, int]) -> 
 
 async def _measure(kubeconfig: Path, pids: Mapping[str, int], workload: str, size: int, service_type: str) -> Costs:
     async with _simulated(kubeconfig, nodes_for(workload, size)) as client:
+        # A cluster without real nodes has no default class.
+        await client.create(STORAGE_CLASS, local_path.storage_class("standard", is_default=True))
         # Otherwise the small application would pay for the imports, and so flatter the large one.
         first = Application(client, asyncio.sleep, "deployment", _WARM_UP_PODS, "warm-up")
         await first.install()
