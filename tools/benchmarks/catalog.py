@@ -16,7 +16,7 @@ class Benchmark:
 
 
 BENCHMARKS = {
-    "node": Benchmark("overview:main", "start-up time, idle cost and pod start latency of one node"),
+    "node": Benchmark("overview:main", "start-up, idle cost and latency of one node; with --upstream, a full one"),
     "install": Benchmark("install_size:main", "disk space of the installed control plane"),
     "inner-loop": Benchmark("node.inner_loop:main", "from a changed source file to its pod, with a Dockerfile"),
     "csi": Benchmark("node.csi:main", "time that a CSI volume adds to the start of a pod"),

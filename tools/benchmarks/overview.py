@@ -13,6 +13,7 @@ from tools.benchmarks.apiserver.failover import measure_failover
 from tools.benchmarks.apiserver.servers import measure_servers
 from tools.benchmarks.controlplane import workloads
 from tools.benchmarks.network.links import measure_links
+from tools.benchmarks.node import full
 from tools.benchmarks.node.kind import measure_kind
 from tools.benchmarks.node.latency import measure_idle, measure_pods, measure_start
 from tools.benchmarks.node.rootless import measure_rootless
@@ -20,6 +21,7 @@ from tools.harness.connection import Target
 from tools.harness.measured_cluster import running
 
 PARTS = ("node", "links", "api", "loops", "failover", "servers")
+_TIMED_PODS = 10
 
 
 def _measure_node(arguments: argparse.Namespace) -> None:
@@ -32,6 +34,14 @@ def _measure_node(arguments: argparse.Namespace) -> None:
         print(f"leaving the cluster idle for {arguments.idle:.0f} s", flush=True)
         for figure in measure_idle(cluster, arguments.idle):
             print(figure.row(), flush=True)
+
+
+def _measure_full_node(arguments: argparse.Namespace) -> None:
+    if os.geteuid() != 0:
+        sys.exit("bench: machines need root")
+    if arguments.upstream and not (arguments.upstream / "kubelet").is_file():
+        sys.exit(f"bench: --upstream {arguments.upstream}: there is no kubelet in this folder")
+    full.show(arguments.pods, arguments.upstream)
 
 
 def main() -> None:  # noqa: C901
@@ -47,15 +57,18 @@ def main() -> None:  # noqa: C901
         "--upstream",
         type=Path,
         metavar="FOLDER",
-        help="with `api` or `servers`: measure its kube-apiserver beside ours",
+        help="with `api` or `servers`: measure its kube-apiserver beside ours; with `node`: its kubelet, as --full",
     )
+    parser.add_argument("--full", action="store_true", help="with `node`: measure only a node full of probed pods")
     parser.add_argument("--rootless", action="store_true", help="with `node`: measure clusters of an ordinary user")
     parser.add_argument("--rounds", type=int, default=3, help="starts, failures or loads to measure (default 3)")
-    parser.add_argument("--pods", type=int, default=10, help="pods to time (default 10)")
+    parser.add_argument("--pods", type=int, help=f"pods to time (default {_TIMED_PODS}; {full.PODS} with --full)")
     parser.add_argument("--idle", type=float, default=180.0, help="idle seconds before memory is read (default 180)")
     parser.add_argument("--connections", type=int, default=32, help="clients at a time (default 32)")
     parser.add_argument("--seconds", type=float, default=5.0, help="how long each kind of load lasts (default 5)")
     arguments = parser.parse_args()
+    is_full_node = arguments.only == "node" and (arguments.full or arguments.upstream)
+    arguments.pods = arguments.pods or (full.PODS if is_full_node else _TIMED_PODS)
     if arguments.server:
         if not arguments.token:
             parser.error("--server needs --token: a bearer token of an administrator of that cluster")
@@ -65,7 +78,9 @@ def main() -> None:  # noqa: C901
     if arguments.upstream and not (arguments.upstream / "kube-apiserver").is_file():
         parser.error(f"--upstream {arguments.upstream}: there is no kube-apiserver in this folder")
     parts = (arguments.only,) if arguments.only else ("node", "links", "api", "loops")
-    if "node" in parts:
+    if is_full_node:
+        _measure_full_node(arguments)
+    elif "node" in parts:
         (measure_rootless if arguments.rootless or os.geteuid() else _measure_node)(arguments)
     if "links" in parts:
         if os.geteuid() != 0:

@@ -5,8 +5,8 @@ from pathlib import Path
 
 from kajitori.api.meta import Object
 from tools.compare.node.cases import RULE_CODE, STAYS, Case, Container
+from tools.harness.kubelets import IMAGE
 
-IMAGE, NEW_IMAGE = "docker.io/library/box:1", "docker.io/library/box:2"
 FINALIZER = "example.com/keep"
 """Keeps the last status of a deleted pod."""
 JOURNAL = "journal"

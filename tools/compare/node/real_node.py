@@ -19,8 +19,8 @@ from kajitori.client.interface import Client
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.runtime.cri_runtime import CriRuntime
 from tools.compare.node.cases import OUTAGES, Case, parse_case
-from tools.compare.node.kubelets import RunningKubelet, ctr, own_kubelet, upstream_kubelet
 from tools.compare.node.trial import Subject, run_trial
+from tools.harness.kubelets import RunningKubelet, ctr, own_kubelet, upstream_kubelet
 
 PODS_AT_ONCE = 40
 PROBE_PORT = 8099

@@ -17,8 +17,8 @@ from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.node import NODE_NAME, FakeNode, fake_node
 from kajitori.testing.runtime import FakeRuntime
 from tools.compare.node.cases import STAYS, Case
-from tools.compare.node.manifests import IMAGE, NEW_IMAGE
 from tools.compare.node.trial import Subject, run_trial
+from tools.harness.kubelets import IMAGE, NEW_IMAGE
 from tools.harness.silent_wire import SilentWire
 
 KILLED = 137

@@ -20,7 +20,8 @@ from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.api.meta import Object, condition_is, name_of, uid_of
 from kajitori.client.interface import Client, PatchType
 from tools.compare.node.cases import OUTAGES, Case
-from tools.compare.node.manifests import JOURNAL, NEW_IMAGE, config_map_of, pod_of
+from tools.compare.node.manifests import JOURNAL, config_map_of, pod_of
+from tools.harness.kubelets import NEW_IMAGE
 
 AT_REST_S = 15
 """Longer than the 10 s after which upstream's kubelet repeats a failed step."""

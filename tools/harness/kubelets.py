@@ -13,11 +13,12 @@ from pathlib import Path
 from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig
 from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE, ContainerdConfig, config_toml, read_host_traits
 from kajitori.kubelet.runtime.pause_image import host_architecture, one_file_archive, pause_archive
-from tools.compare.node.manifests import IMAGE, NEW_IMAGE
 from tools.harness import control_planes
 from tools.harness.cluster import eventually
 from tools.harness.machines import BOOT_MOUNTS
 
+IMAGE, NEW_IMAGE = "docker.io/library/box:1", "docker.io/library/box:2"
+"""Two images that hold only `/busybox`."""
 HOST_WIDE_SYSCTLS = {
     "vm/overcommit_memory": "1",
     "vm/panic_on_oom": "0",
@@ -52,6 +53,8 @@ class RunningKubelet:
     access: ClusterAccess
     containerd_socket: Path
     api_server_pid: int
+    first_agent_pid: int
+    """That of the kubelet or the node agent, until `stop_agent`."""
     stop_agent: Callable[[], object]
     start_agent: Callable[[], object]
     stop_containerd: Callable[[], object]
@@ -66,6 +69,10 @@ class _Daemon:
     def start(self) -> None:
         with self._log.open("ab") as log:
             self._process = subprocess.Popen(self._command, stdout=log, stderr=log)
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
 
     def kill(self) -> None:
         self._process.kill()
@@ -121,6 +128,7 @@ def upstream_kubelet(programs: Path, folder: Path) -> Iterator[RunningKubelet]:
             access=plane.target.access,
             containerd_socket=config.socket,
             api_server_pid=plane.pids["kube-apiserver"],
+            first_agent_pid=agent.pid,
             stop_agent=agent.kill,
             start_agent=agent.start,
             stop_containerd=containerd.kill,
@@ -145,6 +153,7 @@ def own_kubelet(folder: Path) -> Iterator[RunningKubelet]:
         access=read_kubeconfig(Path("/var/lib/kajitori/kubeconfig")),
         containerd_socket=socket,
         api_server_pid=pids["apiserver"],
+        first_agent_pid=pids[node],
         stop_agent=lambda: kajitori("component", "stop", "kubelet", node),
         start_agent=lambda: kajitori("component", "start", "kubelet", node),
         stop_containerd=lambda: os.kill(json.loads(socket.with_suffix(".pid").read_text())["pid"], signal.SIGKILL),
