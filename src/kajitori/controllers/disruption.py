@@ -203,9 +203,9 @@ class DisruptionController(Controller):
             basis=lambda budget: budget["metadata"].get("generation"),
         )
         self._sizes_read: dict[ObjectKey, set[_Workload]] = {}
-        """By budget, the workloads whose sizes its last reconcile has read, or looked for."""
+        """The workloads whose sizes each budget's last reconcile has read, or looked for."""
         self._readers: dict[_Workload, set[ObjectKey]] = {}
-        """The same, by workload."""
+        """The budgets that have read each workload."""
         self.events = context.recorder("controllermanager")
         for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER):
             context.informer(resource)

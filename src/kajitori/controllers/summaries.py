@@ -20,7 +20,7 @@ CHANGED_PODS_MAX = 10_000
 
 
 class Summary(Protocol):
-    """What a controller needs to know about the pods of one object."""
+    """The facts that a controller needs about the pods of one object."""
 
     def put(self, pod: Object, now_s: float) -> None:
         """Add a pod, or replace the one with its name."""

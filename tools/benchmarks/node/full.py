@@ -26,7 +26,7 @@ PODS = 100
 _SETTLE_S, _RUN_S, _POLL_S, _STEP_MAX_S = 20.0, 60.0, 2.0, 900.0
 _NAMESPACE = "default"
 
-Figures = dict[str, float]
+Results = dict[str, float]
 
 
 def _pod(name: str, node: str) -> Object:
@@ -60,15 +60,15 @@ async def _until(what: str, holds: Callable[[], Awaitable[bool]]) -> None:
         await asyncio.sleep(_POLL_S)
 
 
-async def _load(kubelet: RunningKubelet, pods: int) -> Figures:
+async def _load(kubelet: RunningKubelet, pods: int) -> Results:
     client = DirectClient(kubelet.access, SystemClock())
-    figures: Figures = {}
+    results: Results = {}
 
     async def measure(name: str, step: Awaitable[None]) -> None:
         began_s, before_s = time.monotonic(), spent_s(kubelet.first_agent_pid)
         await step
-        figures[f"{name}: time (s)"] = time.monotonic() - began_s
-        figures[f"{name}: CPU time (s)"] = spent_s(kubelet.first_agent_pid) - before_s
+        results[f"{name}: time (s)"] = time.monotonic() - began_s
+        results[f"{name}: CPU time (s)"] = spent_s(kubelet.first_agent_pid) - before_s
 
     async def has_ready_node() -> bool:
         return any(condition_is(each, "Ready") for each in (await client.list(NODE)).items)
@@ -93,13 +93,13 @@ async def _load(kubelet: RunningKubelet, pods: int) -> Figures:
     await measure("start", start(name_of((await client.list(NODE)).items[0])))
     await asyncio.sleep(_SETTLE_S)
     await measure("run", asyncio.sleep(_RUN_S))
-    figures["memory (PSS, MB)"] = proportional_mb(kubelet.first_agent_pid)
+    results["memory (PSS, MB)"] = proportional_mb(kubelet.first_agent_pid)
     await measure("delete", delete())
     await client.close()
-    return figures
+    return results
 
 
-def _on_machine(pods: int, programs: Path | None) -> Figures:
+def _on_machine(pods: int, programs: Path | None) -> Results:
     with laboratory(Path(tempfile.mkdtemp(prefix="bench-node-", dir="/var/tmp")), a=1) as machines:
         machine = machines["a1"]
         folder = machine.disk / "bench"

@@ -147,7 +147,7 @@ def _in_order(ports: Iterable[Object] | None) -> list[Object]:
 
 
 def _identity(endpoint: Object) -> str:
-    """What stays the same while an endpoint changes: its pod and its address."""
+    """An endpoint's pod and address, which stay the same while it changes."""
     target = endpoint.get("targetRef") or {}
     return f"{target.get('uid', '')} {endpoint['addresses'][0]}"
 

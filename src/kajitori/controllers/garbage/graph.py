@@ -37,7 +37,7 @@ class Node(NamedTuple):
 
 
 def node_of(resource: Resource, obj: Object) -> Node:
-    """What the graph keeps of an object."""
+    """An object's node in the graph."""
     meta = obj["metadata"]
     deleting = is_deleting(obj)
     finalizers = meta.get("finalizers") or ()

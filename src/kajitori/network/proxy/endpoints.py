@@ -81,7 +81,7 @@ class LargeBackends:
 
     def __init__(self) -> None:
         self._parsed: dict[tuple[str, str], dict[int, _ParsedSlice]] = {}
-        """By port name and protocol, then by the `id` of the slice."""
+        """The parsed slices by port name and protocol, then by their `id`."""
         self._order: dict[tuple[str, str], tuple[Endpoint, ...]] = {}
 
     def find(
