@@ -278,8 +278,8 @@ def test_a_rule_restarts_all_containers_in_place():
         assert node.runtime.done("start_container") == [("prepare",), ("main",), ("watcher",)] * 2
         assert (pod["status"]["phase"], pod["status"]["podIP"]) == ("Running", ip)
         assert [status["restartCount"] for status in pod["status"]["containerStatuses"]] == [1, 1]
-        assert (await node.container(index=1))["lastState"]["terminated"]["exitCode"] == 42
-        assert pod["status"]["initContainerStatuses"][0]["lastState"]["terminated"]["exitCode"] == 0
+        assert (await node.container(index=1))["lastState"]["terminated"]["exitCode"] == 137
+        assert pod["status"]["initContainerStatuses"][0]["lastState"]["terminated"]["exitCode"] == 137
         node.runtime.exit(node.runtime.running("watcher").id, 42)
         await node.advance(5)
         assert len(node.runtime.done("start_container")) == 6

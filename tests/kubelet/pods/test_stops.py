@@ -142,14 +142,14 @@ async def test_a_running_init_container_keeps_its_old_image(node):
     assert (node.runtime.done("stop_container"), node.runtime.done("start_container")) == ([], [("init",)])
 
 
-async def test_a_bystander_of_a_restart_of_all_containers_shows_why_it_ended(node):
+async def test_after_a_restart_of_all_containers_each_shows_why_it_ended(node):
     rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
     asking = container(restartPolicy="Never", restartPolicyRules=rules)
     await node.create(pod_object(restartPolicy="Never", containers=[asking, container("other")]))
     node.runtime.exit(node.runtime.running("main").id, 42)
     await node.advance(5)
     ends = [each["lastState"]["terminated"] for each in (await node.pod())["status"]["containerStatuses"]]
-    assert [(each["exitCode"], each["reason"]) for each in ends] == [(42, "Error"), (137, "RestartingAllContainers")]
+    assert [(each["exitCode"], each["reason"]) for each in ends] == [(137, "RestartingAllContainers")] * 2
 
 
 async def test_a_container_that_will_not_run_again_is_terminated_after_its_hook_has_failed(node):

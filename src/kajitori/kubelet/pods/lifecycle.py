@@ -293,7 +293,7 @@ def _is_stopped_elsewhere(state: PodState, record: ContainerRecord, reason: Stop
     """Whether the stop is part of a larger step, which has its own order and grace period."""
     if reason is StopReason.LOST_SANDBOX:
         return state.sandbox is None
-    return reason is StopReason.RESTART_ALL or state.is_stopped_by_its_start(record)
+    return state.is_stopped_by_its_start(record)
 
 
 def _resize(state: PodState, plan: Plan) -> None:

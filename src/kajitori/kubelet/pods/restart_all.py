@@ -5,6 +5,7 @@ restart was in progress.
 """
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from kajitori.api.meta import Object, condition_is
 from kajitori.api.objects.pod_phase import RESTART_ALL, rule_action
@@ -13,7 +14,6 @@ from kajitori.kubelet.pods.actions import RemoveContainer
 from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.restart_policy import next_turn
 from kajitori.kubelet.pods.state import PodState
-from kajitori.kubelet.pods.stops import StopReason
 from kajitori.kubelet.pods.termination import kill
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
@@ -46,14 +46,21 @@ def restart_all(state: PodState, now_s: float, plan: Plan) -> bool:
     left = [record for name in reversed(names) for record in state.containers.get(name, ())]
     running = [record for record in left if record.state is ContainerState.RUNNING]
     for record in running:
-        state.request_stop(record, StopReason.RESTART_ALL)
         kill(state, record, now_s, "", plan, now_s)
     if not running:
         others = [record for record in left if record not in asking]
         # Those that asked go last, as the proof for the next agent that a restart is in progress.
         plan.actions += [RemoveContainer(record.id) for record in others or left]
+        for name in state.last_ended.keys() & {record.name for record in left}:
+            state.last_ended[name] = _as_removed(state.last_ended[name])
     state.restarting_all = bool(left)
     return state.restarting_all
+
+
+def _as_removed(run: ContainerRecord) -> ContainerRecord:
+    """The run as upstream shows it in `lastState` after such a restart, whatever its own exit code was."""
+    message = "The container is removed because RestartAllContainers in place"
+    return replace(run, exit_code=137, reason="RestartingAllContainers", message=message)
 
 
 def _containers(state: PodState) -> list[Object]:

@@ -264,8 +264,7 @@ class PodState:
             last = self.last_ended.get(name)
             if last is not None and last.attempt < ended[0].attempt:
                 self.ended_before[name] = last
-            is_bystander = self.stops.get(ended[0].id) is StopReason.RESTART_ALL
-            self.last_ended[name] = _as_restarted_with_all(ended[0]) if is_bystander else ended[0]
+            self.last_ended[name] = ended[0]
         for name, run in self.lost.items():
             self.attempts[name] = max(self.attempts.get(name, 0), run.attempt)
             self.last_ended[name] = run
@@ -322,12 +321,6 @@ def _as_lost(run: ContainerRecord) -> ContainerRecord:
         return run
     end = ContainerState.EXITED
     return replace(run, state=end, exit_code=LOST_EXIT_CODE, reason=LOST_REASON, message=LOST_MESSAGE)
-
-
-def _as_restarted_with_all(run: ContainerRecord) -> ContainerRecord:
-    """The run as upstream shows one that was stopped because another container asked for a restart of all."""
-    message = "The container is removed because RestartAllContainers in place"
-    return replace(run, exit_code=137, reason="RestartingAllContainers", message=message)
 
 
 def kind_of(spec: Object, name: str) -> ContainerKind:

@@ -18,7 +18,6 @@ class StopReason(StrEnum):
     NEW_DEFINITION = "definition"
     RESIZE = "resize"
     LOST_SANDBOX = "sandbox"
-    RESTART_ALL = "restartAll"
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +52,4 @@ STOP_RULES = {
     StopReason.LOST_SANDBOX: StopRule(
         (*_LASTING, ContainerKind.INIT), _UNLESS_NEVER, "Stopping container {}", follows_pod=True
     ),
-    # Its record is removed, so the container starts again as if it had never run.
-    StopReason.RESTART_ALL: StopRule((*_LASTING, ContainerKind.INIT), (), "Stopping container {}"),
 }
