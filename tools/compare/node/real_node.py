@@ -19,6 +19,7 @@ from kajitori.client.interface import Client
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.runtime.cri_runtime import CriRuntime
 from tools.compare.node.cases import OUTAGES, Case, parse_case
+from tools.compare.node.manifests import pod_of
 from tools.compare.node.trial import Subject, run_trial
 from tools.harness.kubelets import RunningKubelet, ctr, own_kubelet, upstream_kubelet
 
@@ -91,8 +92,19 @@ class RealNode:
         yield
         await asyncio.sleep(2)
         await asyncio.to_thread(end)
-        # A component that is still starting changes nothing, which would look like rest.
-        await asyncio.sleep(20)
+        await self._wait_until_pods_start()
+
+    async def _wait_until_pods_start(self) -> None:
+        """A component that is still starting changes nothing, which would look like rest."""
+        canary = pod_of(parse_case("Always; main a; exit"), "canary", self.name, self.folder, lambda _: {})
+        del canary["metadata"]["finalizers"]
+        os.mkfifo(pipe := self.folder / "a.pipe")
+        await self.client.create(POD, canary)
+        async with asyncio.timeout(WAIT_MAX_S):
+            while not condition_is(await self.client.get(POD, "canary", "default"), "Ready"):  # noqa: ASYNC110
+                await asyncio.sleep(1)
+        await self.client.delete(POD, "canary", "default", grace_period_s=1)
+        pipe.unlink()
 
     async def remove_pods(self) -> None:
         for name in self.subjects:
