@@ -180,7 +180,8 @@ def _is_initialized(state: PodState) -> bool:
         record = state.in_sandbox(container["name"])
         if record is None:
             return False
-        is_done = is_started(state, record) if is_sidecar(container) else has_succeeded(record)
+        ran_to_its_end = has_succeeded(record) and record.id not in state.stops
+        is_done = is_started(state, record) if is_sidecar(container) else ran_to_its_end
         if not is_done:
             return False
     return True
