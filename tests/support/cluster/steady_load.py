@@ -37,7 +37,9 @@ def steady_load(lab: Laboratory, kubeconfig: Path, address: str, host: str) -> I
 
     monitor = start("ip", "monitor", "neigh")
     lab.inside("ip", "neigh", "flush", address)  # so that the monitor sees the first holder
-    reader = start(sys.executable, Path(__file__).with_name("steady_reader.py"), host, "/whoami", address)
+    reading = (sys.executable, Path(__file__).with_name("steady_reader.py"), host, "/whoami", address)
+    # A response that is lost in a move holds a client until its timeout, so an impatient one measures the pause.
+    reader, impatient = start(*reading), start("env", "STEADY_LIMIT_S=0.25", *reading)
     writer = start(sys.executable, Path(__file__).with_name("steady_writer.py"), kubeconfig, "load")
     with ThreadPoolExecutor(2) as pool:
         noting, writing = pool.submit(_note_moves, monitor, address), pool.submit(writer.stdout.read)
@@ -46,6 +48,7 @@ def steady_load(lab: Laboratory, kubeconfig: Path, address: str, host: str) -> I
         finally:
             monitor.kill()
             writer.stdin.close()
+            responded = json.loads(impatient.communicate()[0])["responded"]
             read = json.loads(reader.communicate()[0])
     for process in (monitor, writer):
         with process:
@@ -59,9 +62,7 @@ def steady_load(lab: Laboratory, kubeconfig: Path, address: str, host: str) -> I
         "-o=jsonpath={.items[*].metadata.labels.turn}",
     )
     stored = set(subprocess.check_output((*router, *listing), text=True).split())
-    pauses = [
-        max(end - start for start, end in pairwise(read["responded"]) if start - 1 < each < end + 1) for each in moves
-    ]
+    pauses = [max(end - start for start, end in pairwise(responded) if start - 1 < each < end + 1) for each in moves]
     sys.stdout.write(
         f"{len(acknowledged)} writes, {len(acknowledged - stored)} lost; {len(read['responded'])} responses, "
         f"{len(read['failed'])} failures; pauses at the moves, in s: {[round(each, 2) for each in pauses]}\n"
