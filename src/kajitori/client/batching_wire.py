@@ -26,12 +26,14 @@ _Group = tuple[str, tuple[tuple[str, str], ...]]
 class _Write(NamedTuple):
     line: bytes
     response: "asyncio.Future[WireResponse | None]"
-    """None if the write was not sent."""
+    """Its result is None if no batch has carried the write, which must then be sent alone."""
 
 
 class BatchingWire:
-    """Batches bindings, and with `all_writes` other small writes too; their responses have no headers. Those that
-    find no free slot wait within the timeout of `settings`."""
+    """A `Wire` that sends bindings in batches, and with `all_writes` other small writes too.
+
+    Responses from a batch have no headers. A write that finds no free slot waits within the timeout of `settings`.
+    """
 
     def __init__(self, wire: Wire, clock: Clock, settings: TransportSettings, *, all_writes: bool = False) -> None:
         self._wire = wire
@@ -54,7 +56,8 @@ class BatchingWire:
         is_wanted = method in METHODS and (self._all_writes or target.endswith("/binding"))
         fits = is_wanted and len(body) <= WRITE_BYTES_MAX and b"\n" not in body
         if fits and (found := write_path(target)) and self._clock.monotonic() >= self._singly_until_s:
-            return self._in_time("" if found["binding"] else found["collection"], method, target, body, headers)
+            collection = "" if found["binding"] else found["collection"]
+            return self._write_with_timeout(collection, method, target, body, headers)
         return self._wire.request(method, target, body, headers)
 
     def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
@@ -63,7 +66,7 @@ class BatchingWire:
     async def close(self) -> None:
         await self._wire.close()
 
-    async def _in_time(
+    async def _write_with_timeout(
         self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]
     ) -> WireResponse:
         try:
@@ -74,6 +77,7 @@ class BatchingWire:
     async def _write(
         self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]
     ) -> WireResponse:
+        """Add a write to this turn's batch, and return its response."""
         async with self._slots:
             loop = asyncio.get_running_loop()
             if not self._gathered:
@@ -81,18 +85,25 @@ class BatchingWire:
             write = _Write(f"{method} {path} ".encode() + body, loop.create_future())
             self._gathered.setdefault((collection, tuple(headers.items())), []).append(write)
             try:
-                return await write.response or await self._wire.request(method, path, body, headers)
+                response = await write.response
+                if response is None:  # it was alone in its group, or the server has rejected the batch
+                    response = await self._wire.request(method, path, body, headers)
+                return response
             except asyncio.CancelledError:
                 self._cancel_unwanted()
                 raise
 
     def _cancel_unwanted(self) -> None:
-        """A batch that still waits for a connection must not be sent after its component has lost the leadership."""
+        """Cancel the batches whose writes nobody waits for.
+
+        Otherwise a batch that still waits for a connection would be sent after its component has lost the leadership.
+        """
         for task, batch in self._sending.items():
             if all(each.response.done() for each in batch):
                 task.cancel()
 
     def _send_gathered(self) -> None:
+        """Send the writes of this turn: in batches for each group, but a single one on its own."""
         gathered, self._gathered = self._gathered, {}
         for (_, headers), writes in gathered.items():
             waiting = [each for each in writes if not each.response.done()]
@@ -118,7 +129,7 @@ class BatchingWire:
                 each.response.set_result(response)
 
     def _split(self, response: WireResponse, count: int) -> Sequence[WireResponse | None]:
-        """After a 5xx the writes may have been stored, so they are not sent again. Raises Disconnected."""
+        """The response to each write of a batch; None for one that must be sent again alone. Raises Disconnected."""
         if response.status == 200:
             with suppress(ValueError):
                 responses = [WireResponse(status, {}, body) for status, body in separated(response.body)]
@@ -127,4 +138,5 @@ class BatchingWire:
         self._singly_until_s = self._clock.monotonic() + RETRY_S
         if response.status < 300:
             raise Disconnected(f"{self.address}: the response to a batch is malformed: is this an API server?")
+        # After a 5xx the writes may have been stored, so they are not sent again.
         return [response if response.status >= 500 else None] * count

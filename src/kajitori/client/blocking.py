@@ -37,7 +37,7 @@ class BlockingClient:
     """A synchronous client that names kinds as kubectl does. Thread-safe: each thread has a separate connection."""
 
     def __init__(self, access: ClusterAccess, headers: Mapping[str, str] | None = None) -> None:
-        """`headers` are sent with every request."""
+        """Make a client that sends `headers` with every request."""
         self.access = access
         self._headers = {**impersonation_headers(access), **(headers or {})}
         self._transport = BlockingTransport(access)

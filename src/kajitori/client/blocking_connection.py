@@ -8,7 +8,7 @@ from kajitori.client.proxies import PORTS, Proxy
 
 
 class BlockingConnection(http.client.HTTPConnection):
-    """`tls` is used if the URL is https."""
+    """A connection to the server of a URL, directly or through a proxy. `tls` is used if the URL is https."""
 
     def __init__(self, url: str, tls: ssl.SSLContext, proxy: Proxy | None, timeout_s: float, name: str = "") -> None:
         parts = urlsplit(url)

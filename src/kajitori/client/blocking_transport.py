@@ -39,7 +39,7 @@ class _Session:
         )
 
     def exchange(self, method: str, target: str, body: bytes, headers: Headers) -> WireResponse:
-        """A GET is repeated once, because the server may close an idle connection at any moment."""
+        """Send a request. A failed GET is repeated once, because the server may have closed an idle connection."""
         if authorization := self._authorization.current():
             headers = {**headers, "Authorization": authorization}
         try:
@@ -68,7 +68,7 @@ class _Session:
 
 
 class BlockingTransport:
-    """Thread-safe: each thread has a separate connection."""
+    """Sends synchronous requests to one server. Thread-safe: each thread has a separate connection."""
 
     def __init__(self, access: ClusterAccess) -> None:
         self._access = replace(access, proxy_url=access.proxy_url or proxy_from_environment(access.server, os.environ))
@@ -77,7 +77,7 @@ class BlockingTransport:
         """The sessions by process and thread."""
 
     def request(self, method: str, target: str, body: bytes, headers: Headers) -> WireResponse:
-        """Raises OSError."""
+        """Send a request, with retries, and return the decompressed response. Raises OSError."""
         if not self._access.disable_compression:
             headers = {"Accept-Encoding": "gzip", **headers}
         try:
@@ -97,6 +97,7 @@ class BlockingTransport:
             session.connection.close()
 
     def _prepare_retry(self, method: str, response: WireResponse, used: Credential | None) -> bool:
+        """Whether to send the request again, after renewing the credential or waiting for `Retry-After`."""
         if used and (provider := self._access.provider):
             if response.status == http.client.UNAUTHORIZED:
                 return provider.renew(used, time.time())
@@ -108,7 +109,9 @@ class BlockingTransport:
         return True
 
     def _session(self) -> _Session:
-        provider, key = self._access.provider, (os.getpid(), threading.get_ident())
+        """This thread's session, with the current credential."""
+        provider = self._access.provider
+        key = (os.getpid(), threading.get_ident())  # a forked process must not use its parent's connection
         if provider and provider.credential.expires_s <= time.time():
             provider.renew(provider.credential, time.time())
         credential = provider.credential if provider else None

@@ -23,7 +23,7 @@ class Cache:
     def __init__(
         self, client: Client, clock: Clock, rng: random.Random | None = None, *, trim: Trim | None = None
     ) -> None:
-        """`trim` returns the part of each object that is kept."""
+        """Make an empty cache. `trim` returns the part of each object that is kept."""
         self._trim = trim
         self._client = client
         self._clock = clock
@@ -42,8 +42,11 @@ class Cache:
         field_selector: str = "",
         owner: Hashable = None,
     ) -> Informer:
-        """An informer that is declared while `run` is running starts at once. An `owner` shares its informers with
-        nobody, and so may drop them at any time."""
+        """The informer for a resource and its selectors, which is made at the first call.
+
+        One that is made while `run` is running starts at once. An `owner` shares its informers with nobody, and so may
+        drop them at any time.
+        """
         identity = _identity(resource, namespace, label_selector, field_selector, owner)
         informer = self._informers.get(identity)
         if informer is None:
@@ -78,7 +81,7 @@ class Cache:
                 self._group = group
                 for identity, informer in self._informers.items():
                     self._start(group, identity, informer)
-                await asyncio.get_running_loop().create_future()
+                await asyncio.get_running_loop().create_future()  # never done: informers may be added later
         finally:
             self._group = None
             self._tasks.clear()

@@ -38,7 +38,7 @@ class Compactor:
         """The latest object by kind, phase and owner's uid. The latest of any owner has the uid ""."""
 
     def __call__(self, obj: Object, earlier: Object | None = None) -> Object:
-        """`earlier` is the cached version of the object, whose metadata and spec are the closest."""
+        """The object with shared parts. `earlier` is its cached version, whose metadata and spec are the closest."""
         metadata, kind = obj["metadata"], obj.get("kind", "")
         if not self._keeps_managers:
             metadata.pop("managedFields", None)
@@ -46,14 +46,15 @@ class Compactor:
             return obj
         models, owners = self._models, metadata.get("ownerReferences")
         phase = (obj.get("status") or {}).get("phase", "")
-        family, anyone = (kind, phase, owners[0]["uid"] if owners else ""), (kind, phase, "")
-        model = models.pop(family, None) or models.get(anyone) or {}
+        same_owner = (kind, phase, owners[0]["uid"] if owners else "")
+        any_owner = (kind, phase, "")
+        model = models.pop(same_owner, None) or models.get(any_owner) or {}
         if earlier is not None:
             model = {**earlier, "status": model.get("status")} if _is_new_phase(phase, earlier) else earlier
         obj = _shared(obj, model)
         if phase and kind == "Pod" and obj["status"] is not model.get("status"):
             _share_addresses(obj["status"])
-        models[family] = models[anyone] = obj
+        models[same_owner] = models[any_owner] = obj
         return obj
 
 
@@ -63,12 +64,15 @@ def _is_new_phase(phase: str, earlier: Object) -> bool:
 
 
 def _shared(new: Object, model: Object) -> Object:
-    """An equal dictionary. It is built again, because a decoded one is a third larger and has keys of its own."""
+    """A dictionary equal to `new` that reuses the equal values of `model`.
+
+    It is built again, because a decoded one is a third larger and has key strings of its own.
+    """
     result = model.copy() if len(new) == len(model) else _fields(new, model)
     for key, other in result.items():
         try:
             value = new[key]
-        except KeyError:
+        except KeyError:  # the model has as many keys, but other ones
             return _shared(new, _fields(new, model))
         if value != other:
             if (kind := type(value)) is dict:
@@ -80,10 +84,12 @@ def _shared(new: Object, model: Object) -> Object:
 
 
 def _fields(new: Object, model: Object) -> Object:
+    """The keys of `new`, interned, with the values that `model` has for them."""
     return {sys.intern(key): model.get(key) for key in new}
 
 
 def _shared_items(new: list[Any], model: list[Any]) -> list[Any]:
+    """Replace each item of `new` by the equal one at the same index of `model`, or share its parts."""
     for index, value in enumerate(new):
         other = model[index] if index < len(model) else None
         if value == other:
@@ -94,11 +100,12 @@ def _shared_items(new: list[Any], model: list[Any]) -> list[Any]:
 
 
 def _share_addresses(status: Object) -> None:
-    """The pods of one node have equal host addresses, whatever their owners."""
+    """Share the addresses in a pod's status: the host's among all pods of a node, and its own between two fields."""
     if (host := status.get("hostIP")) and status.get("hostIPs") == (hosts := _addresses(host)):
         status["hostIP"], status["hostIPs"] = hosts[0]["ip"], hosts
-    if (own := status.get("podIPs")) and own[0].get("ip") == status.get("podIP") is not None:
-        status["podIP"] = own[0]["ip"]
+    pod_ip, pod_ips = status.get("podIP"), status.get("podIPs")
+    if pod_ips and pod_ip is not None and pod_ips[0].get("ip") == pod_ip:
+        status["podIP"] = pod_ips[0]["ip"]
 
 
 @lru_cache(maxsize=8192)

@@ -42,7 +42,7 @@ class Address:
 
 
 async def open_streams(address: Address) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Raises Disconnected."""
+    """Connect to the address, through its proxy if it has one, and return asyncio's streams. Raises Disconnected."""
     name = (address.server_name or address.host) if address.tls else None
     try:
         if address.proxy is None:
@@ -56,14 +56,17 @@ async def open_streams(address: Address) -> tuple[asyncio.StreamReader, asyncio.
 
 
 class Connection(asyncio.Protocol):
-    """`request` sends a request and returns the head of the response; `pieces` yields its body as it arrives."""
+    """One HTTP/1.1 connection.
+
+    `request` sends a request and returns the head of the response; `pieces` yields its body as it arrives.
+    """
 
     def __init__(self, address: Address) -> None:
         self._address = address
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
         self._tunnel: asyncio.StreamWriter | None = None
-        """It would close the transport when it is collected."""
+        """The stream through a proxy. It is kept, because it would close the transport when it is collected."""
         self._parser = httptools.HttpResponseParser(self)
         self._chunks: deque[bytes] = deque()
         self._buffered_bytes = 0
@@ -78,7 +81,7 @@ class Connection(asyncio.Protocol):
 
     @classmethod
     async def open(cls, address: Address) -> "Connection":
-        """Raises Disconnected."""
+        """Connect through the Unix socket if that works, or else through the proxy or directly. Raises Disconnected."""
         loop = asyncio.get_running_loop()
         if address.socket:
             with suppress(OSError, Disconnected):  # the server on this machine is down, another one may respond
@@ -105,7 +108,7 @@ class Connection(asyncio.Protocol):
         return connection
 
     async def _greet(self) -> None:
-        """Raises Disconnected, and then closes the connection."""
+        """Present the client certificate on the Unix socket. On failure, close it and raise Disconnected."""
         try:
             status, _ = await self.request(self._address.greeting, b"")
             if status != 204:
@@ -157,8 +160,9 @@ class Connection(asyncio.Protocol):
 
     @property
     def reusable(self) -> bool:
-        open_ = self._transport is not None and not self._transport.is_closing() and self._error is None
-        return open_ and self._complete and self._keep_alive
+        """Whether another request may follow: the response is complete, and the server keeps the connection open."""
+        is_open = self._transport is not None and not self._transport.is_closing() and self._error is None
+        return is_open and self._complete and self._keep_alive
 
     def close(self) -> None:
         if self._transport is not None:
@@ -204,7 +208,7 @@ class Connection(asyncio.Protocol):
 
     def on_headers_complete(self) -> None:
         status = self._parser.get_status_code()
-        if 100 <= status < 200 and status != 101:
+        if 100 <= status < 200 and status != 101:  # an interim response: the final one follows
             self._headers.clear()
             return
         self._headers_complete = True
@@ -234,6 +238,7 @@ class Connection(asyncio.Protocol):
         self.responded = False
 
     async def _wait(self) -> None:
+        """Wait until data arrives or the connection ends. Raises Disconnected if it has failed already."""
         if self._error is not None:
             raise self._error
         self._waiter = self._loop.create_future()
@@ -263,7 +268,7 @@ def encode_head(method: str, target: str, headers: Mapping[str, str | tuple[str,
 
 
 def encode_lines(headers: Mapping[str, str | tuple[str, ...]]) -> bytes:
-    """A header with several values gets a line for each."""
+    """Encode headers as lines. A header with several values gets a line for each."""
     lines: list[str] = []
     for name, value in headers.items():
         lines += [f"{name}: {each}\r\n" for each in ((value,) if isinstance(value, str) else value)]

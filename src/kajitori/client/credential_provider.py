@@ -23,7 +23,10 @@ class Credential:
 
 
 class CredentialProvider:
-    """Thread-safe: requests that fail together cause one renewal. `fetch` blocks, and raises BadConfiguration."""
+    """Holds the current credential, and renews it with `fetch`.
+
+    Thread-safe: requests that fail together cause one renewal. `fetch` blocks, and raises BadConfiguration.
+    """
 
     def __init__(self, fetch: Callable[[], Credential], first: Credential) -> None:
         self.credential = first
@@ -36,7 +39,9 @@ class CredentialProvider:
         """Replaces a credential that has expired or was rejected. Returns whether there is another one now. Raises
         Disconnected."""
         with self._lock:
-            if self.credential is used and abs(now_s - self._paused_at_s) >= RENEWAL_PAUSE_S:
+            is_current = self.credential is used  # otherwise another request has renewed it already
+            is_paused = abs(now_s - self._paused_at_s) < RENEWAL_PAUSE_S  # abs: the clock may have been set back
+            if is_current and not is_paused:
                 self._paused_at_s = now_s
                 try:
                     self.credential = self._fetch()
@@ -48,6 +53,6 @@ class CredentialProvider:
             return self.credential != used
 
     def note_accepted(self, used: Credential) -> None:
-        """One that has worked may be renewed without a pause."""
+        """Note that the server has accepted a credential, which may then be renewed without a pause."""
         if used is self.credential and not self._error:
             self._paused_at_s = -math.inf

@@ -27,7 +27,7 @@ class Authorization:
         self._basic = basic_authorization(access.username, access.password)
 
     def current(self) -> str:
-        """Empty when there is neither a token nor a name. Raises Disconnected."""
+        """The header's value; empty if there is neither a token nor a name. Raises Disconnected."""
         now_s = self._clock.monotonic()
         if self._file is not None and (not self._token or now_s - self._read_at_s >= TOKEN_FILE_AGE_S_MAX):
             try:
@@ -44,6 +44,7 @@ _OF_HEADER_NAMES = "!#$&'*+^`|"
 
 
 def impersonation_headers(access: ClusterAccess) -> Mapping[str, str | tuple[str, ...]]:
+    """The `Impersonate-*` headers of an access; none if it impersonates nobody."""
     who = access.impersonated
     if who is None:
         return {}
@@ -58,7 +59,7 @@ def impersonation_headers(access: ClusterAccess) -> Mapping[str, str | tuple[str
 
 
 def _value(text: str) -> str:
-    """Headers are written as Latin-1; this lets UTF-8 pass through unchanged."""
+    """Encode a header's value so that its UTF-8 bytes are sent, although headers are written as Latin-1."""
     return text.encode().decode("latin-1")
 
 

@@ -35,7 +35,7 @@ class Discovery:
 
 
 async def discover(client: Client) -> Discovery:
-    """Raises StatusError or Disconnected if not even the groups can be read."""
+    """Read the kinds of all groups. Raises StatusError or Disconnected if not even the groups can be read."""
     core, groups = await asyncio.gather(_read(client, "/api"), _read(client, "/apis"))
     if groups.get("kind") != AGGREGATED:
         return await _discover_each(client, groups.get("groups") or (), {"v1": "/api/v1"})
@@ -63,6 +63,7 @@ async def discover_group(client: Client, group: str) -> Discovery:
 
 
 async def _discover_each(client: Client, groups: Iterable[Object], core_paths: dict[str, str]) -> Discovery:
+    """Read each version of these groups in a request of its own, the preferred version first."""
     paths = dict(core_paths)
     for group in groups:
         for version in filter(None, (group.get("preferredVersion"), *group["versions"])):

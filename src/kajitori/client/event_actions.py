@@ -28,8 +28,11 @@ class _Repeated:
 
 
 class Actions:
-    """The state of one source of events. Beyond `series_max` series, the one not seen for longest is
-    forgotten, with the part of its count that was not written yet."""
+    """Counts the events with an action of one source.
+
+    Beyond `series_max` series, the one not seen for longest is forgotten, with the part of its count that was not
+    written yet.
+    """
 
     def __init__(self, series_max: int) -> None:
         self._known: BoundedCache[tuple[str, ...], _Repeated] = BoundedCache(series_max)
@@ -51,7 +54,9 @@ class Actions:
             ended = known.series.last_s <= now_s - ENDED_AFTER_S
             if ended:
                 del self._known[key]
-            if known.series.count > known.reported and (ended or known.reported_s <= now_s - REFRESHED_AFTER_S):
+            has_unreported = known.series.count > known.reported
+            needs_refresh = known.reported_s <= now_s - REFRESHED_AFTER_S
+            if has_unreported and (ended or needs_refresh):
                 yield known.event, self._updated_series(known, now_s)
 
     @staticmethod
@@ -61,6 +66,7 @@ class Actions:
 
 
 def _key(event: Occurrence) -> tuple[str, ...]:
+    """The values that the occurrences of one series have in common. The message is not among them."""
     return event.type, event.reason, event.action, *_reference(event.involved), "", *_reference(event.related or {})
 
 

@@ -63,7 +63,10 @@ class _Similar:
 
 
 class Correlator:
-    """The state of one source of events (a component on a host). All containers of a pod share its limits."""
+    """Counts, combines and rate-limits the events of one source (a component on a host).
+
+    All containers of a pod share its limits.
+    """
 
     def __init__(self, series_max: int = SERIES_MAX) -> None:
         self._similar: BoundedCache[tuple[str, ...], _Similar] = BoundedCache(series_max)
@@ -83,6 +86,7 @@ class Correlator:
         return series if self._take_token(about, event.at_s) else None
 
     def _combine(self, kind: tuple[str, ...], event: Occurrence) -> tuple[tuple[str, ...], str]:
+        """The key and the message of an event's series. Many similar events get one combined series."""
         similar = self._similar.use_or_make(kind, lambda: _Similar(event.at_s))
         if event.at_s - similar.since_s > SIMILAR_WITHIN_S:
             similar.messages.clear()
@@ -90,7 +94,7 @@ class Correlator:
         similar.messages.add(event.message)
         if len(similar.messages) < SIMILAR_MAX:
             return (*kind, event.message, event.involved.get("fieldPath", "")), event.message
-        similar.messages.pop()
+        similar.messages.pop()  # keeps the set bounded
         return kind, f"(combined from similar events): {event.message}"
 
     def _take_token(self, about: tuple[str, ...], at_s: float) -> bool:

@@ -35,7 +35,7 @@ WARN_EVERY_S = 60.0
 # Upstream tries twelve times, ten seconds apart.
 TRIES = 12
 BACKOFF = Backoff(initial_s=1.0, max_s=20.0)
-_PASSING = (Disconnected, InternalError, ServiceUnavailable, Timeout, TooManyRequests)
+_TEMPORARY = (Disconnected, InternalError, ServiceUnavailable, Timeout, TooManyRequests)
 
 DROPPED = Counter(
     "kajitori_events_dropped_total", "Events that this process could not write to the API server.", "component reason"
@@ -46,7 +46,7 @@ WARNING = "Warning"
 
 
 class EventRecorder:
-    """`event` never waits. Queued events are sent by a task that lives only while there is something to send.
+    """Queues a component's events, and sends them in a task that runs while there are any. `event` never waits.
 
     `busy` says whether the component is making more important requests: on average, one event per round trip is sent
     then, as upstream always does, so that they are held up less. `series_max` bounds the series whose repeats are
@@ -74,7 +74,7 @@ class EventRecorder:
         self._silent_until_s = 0.0
         self._correlator = Correlator(series_max)
         self._actions = Actions(QUEUE_MAX)
-        self._look: Timer | None = None
+        self._counts_timer: Timer | None = None
         self._last_name_ns = 0
         self._sender: asyncio.Task[None] | None = None
 
@@ -100,12 +100,14 @@ class EventRecorder:
             involved["fieldPath"] = field_path
         other = object_reference(related) if related else None
         event = Occurrence(involved, type_, reason, message, self._clock.now(), action, other, host)
-        if series := self._actions.take(event) if action else self._correlator.take(event):
+        series = self._actions.take(event) if action else self._correlator.take(event)
+        if series is not None:
             self._put(event, series)
-        if action and self._look is None:
-            self._look = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
+        if action and self._counts_timer is None:
+            self._counts_timer = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
 
     def _put(self, event: Occurrence, series: Series) -> None:
+        """Queue a series, drop the oldest if the queue is full, and start the sender."""
         self._queue.setdefault(series, event)
         if len(self._queue) > QUEUE_MAX:
             self._queue.popitem(last=False)
@@ -127,8 +129,8 @@ class EventRecorder:
 
     async def close(self) -> None:
         """Drop what has not been sent, and send no more."""
-        if self._look is not None:
-            self._look.cancel()
+        if self._counts_timer is not None:
+            self._counts_timer.cancel()
         if self._sender is not None:
             self._sender.cancel()
             await asyncio.wait([self._sender])
@@ -149,14 +151,17 @@ class EventRecorder:
             self._log_drops()
 
     def _write_counts(self) -> None:
-        self._look = None
+        """Queue the series of events with an action whose counts are due."""
+        self._counts_timer = None
         for event, series in self._actions.due(self._clock.now()):
             self._put(event, series)
         if len(self._actions):
-            self._look = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
+            self._counts_timer = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
 
     async def _send(self, series: Series, event: Occurrence) -> None:
-        name, is_taken = self._new_name(event), False
+        """Write a series, with retries after temporary errors. An event that cannot be written is dropped."""
+        name = self._new_name(event)  # retries keep the name, so that a lost response does not duplicate the event
+        is_taken = False
         for attempt in range(1, TRIES + 1):
             try:
                 await self._write(event, series, name)
@@ -166,7 +171,7 @@ class EventRecorder:
                     series.name = name
                     return
                 name, is_taken = self._new_name(event), True  # another component used it in the same instant
-            except _PASSING as error:
+            except _TEMPORARY as error:
                 if attempt == TRIES:
                     DROPPED.add(self._component, "api_unavailable")
                     logger.warning("giving up on event %s of %s: %s", event.reason, event.involved["name"], error)
@@ -183,6 +188,7 @@ class EventRecorder:
         return f"{event.involved['name']}.{self._last_name_ns:x}"
 
     async def _write(self, event: Occurrence, series: Series, name: str) -> None:
+        """Update the series' Event object, or create one with this name if there is none."""
         if series.name:
             try:
                 await self._client.patch(EVENT, series.name, event_patch(event, series), series.namespace)

@@ -22,7 +22,10 @@ TIMEOUT_S = 300
 
 
 def run_plugin(plugin: Section, cluster: Object) -> Credential:
-    """`cluster` is for `provideClusterInfo`. Raises BadConfiguration."""
+    """Run the plugin, and return the credential that it prints.
+
+    `cluster` is for `provideClusterInfo`. Raises BadConfiguration.
+    """
     plugin.only("apiVersion", "args", "command", "env", "installHint", "interactiveMode", "provideClusterInfo")
     command = plugin.text("command", required=True)
     if os.sep in command:
@@ -56,6 +59,7 @@ def run_plugin(plugin: Section, cluster: Object) -> Credential:
 
 
 def _parse_credential(document: Object, api_version: str) -> Credential:
+    """The credential in an ExecCredential. Raises ValueError if it is incomplete or of another version."""
     status = document["status"]
     token, certificate, key = (status.get(name) or "" for name in ("token", "clientCertificateData", "clientKeyData"))
     is_complete = (token or certificate) and bool(certificate) == bool(key)

@@ -54,7 +54,10 @@ class HttpClient(WireClient):
 
 
 class DirectClient(HttpClient):
-    """For traffic within a cluster. It ignores the proxy variables, which are meant for registries, does not ask for
-    gzip, and leaves retries to its caller's backoff."""
+    """An `HttpClient` for traffic within a cluster.
+
+    It ignores the proxy variables, which are meant for registries, does not ask for gzip, and leaves retries to its
+    caller's backoff.
+    """
 
     _transport_type = Transport

@@ -36,7 +36,8 @@ class IdleConnections:
             except Disconnected:
                 stale = connection.requests > 1 and not connection.responded
                 connection.close()
-                lost += not stale
+                if not stale:  # an idle connection that the server had closed does not count as a failure
+                    lost += 1
                 if not again or lost > 1:
                     raise
             except BaseException:
@@ -46,19 +47,22 @@ class IdleConnections:
                 return connection, status, headers
 
     def keep(self, connection: Connection, address: Address) -> None:
-        if connection.reusable:
-            connection.idle_since_s = self._clock.monotonic()
-            self._kept[connection] = address
-            if len(self._kept) <= self._most:
-                return
-            connection, _ = self._kept.popitem(last=False)
-        connection.close()
+        """Keep a connection for the next request if it is reusable, or else close it."""
+        if not connection.reusable:
+            connection.close()
+            return
+        connection.idle_since_s = self._clock.monotonic()
+        self._kept[connection] = address
+        if len(self._kept) > self._most:
+            oldest, _ = self._kept.popitem(last=False)
+            oldest.close()
 
     def close(self) -> None:
         """Close the kept connections, and every one that is returned later."""
         self._most = 0
         while self._kept:
-            self._kept.popitem()[0].close()
+            connection, _ = self._kept.popitem()
+            connection.close()
 
     def _take(self, address: Address) -> Connection | None:
         """Takes the connection used last, which the server is least likely to have closed."""

@@ -68,8 +68,11 @@ class Informer:
         rng: random.Random | None = None,
         trim: Trim | None = None,
     ) -> None:
-        """`trim` returns the part of an object that is kept in memory, its metadata with name and versions included.
-        Long lists are then read in pages, so that no more than a page of whole objects is in memory at once."""
+        """Make an informer, which is empty until `run` has listed.
+
+        `trim` returns the part of an object that is kept in memory, its metadata with name and versions included. Long
+        lists are then read in pages, so that few whole objects are in memory at once.
+        """
         self.resource = resource
         self.other_version: Resource | None = None
         """The same kind in another version. It changes places with `resource` while that is not served."""
@@ -123,7 +126,7 @@ class Informer:
         return self._store.count(namespace)
 
     def beside(self) -> Trait:
-        """The trait of objects in a namespace that has one of this informer's.
+        """A trait for `subscribe`: the object is in a namespace in which this informer has an object.
 
         :meta private:
         """
@@ -150,9 +153,10 @@ class Informer:
     def subscribe(self, handler: Handler, *, existing: bool = True, only: Trait | None = None) -> Callable[[], None]:
         """Call `handler` with ADDED for every `existing` object, then with every change. Returns a function that ends
         the subscription. With `only`, a change is skipped unless the object has that trait before or after it."""
-        for obj in self._store.list() if existing else ():
-            if only is None or only[0](obj) == only[1]:
-                call_handlers((handler,), WatchEventType.ADDED, obj, None)
+        if existing:
+            for obj in self._store.list():
+                if only is None or _has_trait(obj, only):
+                    call_handlers((handler,), WatchEventType.ADDED, obj, None)
         entry = (handler, only)
         self._set_handlers((*self._handlers, entry))
         return lambda: self._set_handlers(tuple(each for each in self._handlers if each is not entry))
@@ -186,8 +190,11 @@ class Informer:
                 await self._clock.sleep(BACKOFF.delay_s(self._failures, self._rng))
 
     async def _list(self) -> None:
-        """A relist is applied at once, because readers rely on the cache. The first list is applied page by page: the
-        handlers of 150,000 pods take seconds."""
+        """List all objects, bring the cache to that state, and notify the handlers.
+
+        A relist is applied in one step, because readers rely on the cache. The first list is applied page by page: the
+        handlers of 150,000 pods take seconds.
+        """
         current: dict[ObjectKey, Object] = {}
         is_first = not self.has_synced and not len(self._store)
         found = await self._page("")
@@ -196,13 +203,15 @@ class Informer:
             try:
                 await asyncio.sleep(0)  # the server works on the next page meanwhile
                 self._apply_page(found, None if is_first else current)
-                del found
+                del found  # frees this page before the next one is decoded
                 found = await following
             finally:
                 following.cancel()
         self._apply_page(found, None if is_first else current)
-        for key in [] if is_first else [key for key in self._store if key not in current]:
-            self._remove(key, None)
+        if not is_first:
+            deleted = [key for key in self._store if key not in current]
+            for key in deleted:
+                self._remove(key, None)
         for key, obj in current.items():
             self._put(key, obj)
         self._resource_version = found.resource_version
@@ -228,7 +237,7 @@ class Informer:
                 collected[key] = self._kept(obj, self._store.get(key))
 
     def _kept(self, listed: Object, cached: Object | None) -> Object:
-        """The cached object if it is unchanged, so that a relist does not double the memory."""
+        """The object to cache: the cached one if it is unchanged, so that a relist does not double the memory."""
         if cached is not None and all(cached["metadata"].get(f) == listed["metadata"].get(f) for f in _VERSION):
             return cached
         return self._trim(listed) if self._trim else listed
@@ -270,6 +279,7 @@ class Informer:
         self._resource_version = obj["metadata"]["resourceVersion"]
 
     def _put(self, key: ObjectKey, obj: Object) -> None:
+        """Cache an object and notify the handlers, unless its resourceVersion is unchanged."""
         old = self._store.get(key)
         if old is not None and old["metadata"].get("uid") != obj["metadata"].get("uid"):
             # The object was deleted and made again between two watches: report both changes.
@@ -281,6 +291,7 @@ class Informer:
         self._notify(WatchEventType.ADDED if old is None else WatchEventType.MODIFIED, obj, old)
 
     def _remove(self, key: ObjectKey, final: Object | None) -> None:
+        """Remove an object and notify the handlers, with its `final` state or else the cached one."""
         old = self._store.remove(key)
         if old is not None:
             self._notify(WatchEventType.DELETED, final or old, old)
@@ -289,6 +300,7 @@ class Informer:
         call_handlers(self._matching_handlers(obj, old), kind, obj, old)
 
     def _matching_handlers(self, obj: Object, old: Object | None) -> Sequence[Handler]:
+        """The handlers for a change: those without a trait, and those whose trait the object has or had."""
         try:
             values = tuple([function(each) for each in (obj, old) if each for function in self._traits])
             found = self._handlers_by_traits.get(values)
@@ -296,6 +308,7 @@ class Informer:
             logger.exception("a trait of %s failed; calling all handlers", key_of(obj))
             return [handler for handler, _ in self._handlers]
         if found is None:
+            # `values` has one value per function for `obj`, and the same again for `old` if there is one.
             traits = list(zip(self._traits * 2, values, strict=False))
             found = [handler for handler, only in self._handlers if only is None or only in traits]
             self._handlers_by_traits[values] = found
@@ -309,13 +322,18 @@ def without_managers(obj: Object) -> Object:
     return obj
 
 
+def _has_trait(obj: Object, trait: Trait) -> bool:
+    function, value = trait
+    return function(obj) == value
+
+
 def _unknown_revision(error: Exception) -> bool:
     """Whether the server has forgotten the revision, or does not know it yet because its store was replaced."""
     return isinstance(error, Expired | Gone) or (isinstance(error, Timeout) and error.is_too_large)
 
 
 def call_handlers(handlers: Iterable[Handler], kind: WatchEventType, obj: Object, old: Object | None) -> None:
-    """A handler that raises has a bug: the error is logged, and the other handlers are still called."""
+    """Call each handler. If one raises, the error is logged, and the others are still called."""
     for handler in handlers:
         try:
             handler(kind, obj, old)

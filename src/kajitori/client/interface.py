@@ -37,7 +37,7 @@ class WatchEvent:
 
 @dataclass(frozen=True, slots=True)
 class ObjectList:
-    """Items carry apiVersion and kind. `continue_token` is empty on the last page."""
+    """One page of a list. Items carry apiVersion and kind. `continue_token` is empty on the last page."""
 
     items: list[Object]
     resource_version: str

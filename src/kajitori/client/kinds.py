@@ -42,7 +42,10 @@ def to_kind(resource: Resource) -> Kind:
 
 
 def named(word: str, resources: Iterable[Resource]) -> Resource | None:
-    """The kind for a word as kubectl accepts it. A whole group comes before one that only begins with the word's."""
+    """The kind that a word such as `deploy.apps` means, as in kubectl; None if there is none.
+
+    A kind of exactly the word's group comes before one whose group only begins with it.
+    """
     found = [each for each in resources if _matches(word, _names_of(each), each.api_version)]
     group = word.lower().partition(".")[2]
     return min(found, key=lambda each: each.group != group, default=None)
@@ -55,7 +58,10 @@ def _names_of(resource: Resource) -> frozenset[str]:
 def _matches(word: str, names: Container[str], api_version: str) -> bool:
     name, _, qualifier = word.lower().partition(".")
     group, _, version = api_version.rpartition("/")
-    return name in names and (qualifier in ("", f"{version}.{group}") or f"{group}.".startswith(f"{qualifier}."))
+    if name not in names:
+        return False
+    is_group_prefix = f"{group}.".startswith(f"{qualifier}.")  # `networking` for `networking.k8s.io`
+    return qualifier in ("", f"{version}.{group}") or is_group_prefix
 
 
 def parse_group(group: Mapping[str, Any]) -> Iterator[Resource]:

@@ -90,14 +90,14 @@ class ClusterAccess:
 
 
 def with_credential(access: ClusterAccess, credential: Credential) -> ClusterAccess:
-    """An OIDC token leaves the user's certificate in place."""
+    """The access with a plugin's or an issuer's credential. An OIDC token leaves the user's certificate in place."""
     if credential.certificate:
         access = replace(access, client_certificate=credential.certificate, client_key=credential.key)
     return replace(access, token=credential.token)
 
 
 def proxy_of(access: ClusterAccess) -> Proxy | None:
-    """Raises ValueError."""
+    """The proxy of an access; None for a direct connection. Raises ValueError."""
     if not access.proxy_url:
         return None
     proxy = Proxy.parse(access.proxy_url)
@@ -113,17 +113,20 @@ def read_kubeconfig(path: Path, context: str = "") -> ClusterAccess:
 def read_user_kubeconfig(
     paths: Sequence[Path], context: str = "", overrides: Overrides = _NO_OVERRIDES
 ) -> ClusterAccess:
-    """The same for several files, of which the first that defines a name wins. With `--server`, none is needed."""
+    """Like `read_kubeconfig`, for several files and kubectl's flags.
+
+    The first file that defines a name wins. With `--server`, no file is needed.
+    """
     return replace(_read(paths, context, overrides), origin=None)
 
 
 def read_static_kubeconfig(path: Path, context: str = "") -> ClusterAccess:
-    """For a server's own connections, which run no plugin. Raises KubeconfigError."""
+    """Like `read_kubeconfig`, but rejects credential plugins: for a server's own connections."""
     return _read([path], context, _NO_OVERRIDES, is_static=True)
 
 
 def current_context(paths: Sequence[Path]) -> str:
-    """Empty if none of the files names one. Raises KubeconfigError."""
+    """The first `current-context` in the files; empty if none has one. Raises KubeconfigError."""
     try:
         return _current([_top(path) for path in paths])
     except BadConfiguration as error:
@@ -131,7 +134,7 @@ def current_context(paths: Sequence[Path]) -> str:
 
 
 def context_names(paths: Sequence[Path]) -> list[str]:
-    """Raises KubeconfigError."""
+    """The sorted names of the contexts in all files. Raises KubeconfigError."""
     try:
         return sorted({entry.text("name") for path in paths for entry in _top(path).sections("contexts")} - {""})
     except BadConfiguration as error:
@@ -139,7 +142,7 @@ def context_names(paths: Sequence[Path]) -> list[str]:
 
 
 def _top(path: Path) -> Section:
-    """A file without content is a kubeconfig without entries, as in kubectl."""
+    """Read a file's top level. A file without content is a kubeconfig without entries, as in kubectl."""
     return Section.read(path, lenient=True, may_be_empty=True)
 
 
@@ -148,8 +151,10 @@ def _current(tops: Sequence[Section]) -> str:
 
 
 def _read(paths: Sequence[Path], context: str, overrides: Overrides, *, is_static: bool = False) -> ClusterAccess:
-    """Reads leniently, as kubectl does: unknown fields only cause a warning, null counts as absent, and every other
-    value must have the right type."""
+    """Read a context's cluster and user, with the overrides applied. Raises KubeconfigError.
+
+    As in kubectl, unknown fields only cause a warning, null counts as absent, and other values need the right type.
+    """
     try:
         tops = [_top(path) for path in paths] or [Section(Path("kubeconfig"), "", {})]
         for top in tops:
@@ -194,7 +199,10 @@ def _read_cluster(cluster: Section) -> ClusterAccess:
 
 
 def _add_user(access: ClusterAccess, cluster: Section, user: Section, name: str) -> ClusterAccess:
-    """client-go's rules: credentials need TLS, and those in the file take precedence over a plugin."""
+    """The access with the user's credentials.
+
+    As in client-go, credentials are sent only over TLS, and those in the file take precedence over a plugin.
+    """
     server = access.server if "://" in access.server else f"http://{access.server}"
     if "@" in server.split("/")[2]:
         raise cluster.error("server", "has a user name: move it to the user's `username` and `password`")
@@ -272,6 +280,7 @@ def read_users(path: Path) -> tuple[Mapping[str, ClusterAccess], str]:
 
 
 def _static(user: Section, name: str) -> dict[str, Any]:
+    """The user's `_identity`. Raises KubeconfigError if the user needs a credential plugin."""
     if user.has("exec") or user.has("auth-provider"):
         raise KubeconfigError(f"{user.file}: user {name!r} needs a credential plugin; use a certificate or a token")
     return _identity(user, name)
@@ -294,7 +303,8 @@ def _impersonated(user: Section, name: str) -> Impersonation | None:
     extra = user.section("as-user-extra")
     values = tuple((key, extra.texts(key)) for key in extra.fields)
     found = Impersonation(user.text("as"), user.text("as-uid"), user.texts("as-groups"), values)
-    if any(_CONTROL.search(text) for text in (found.user, found.uid, *found.groups, *chain(*(v for _, v in values)))):
+    header_values = (found.user, found.uid, *found.groups, *chain(*(texts for _, texts in values)))
+    if any(_CONTROL.search(text) for text in header_values):
         raise KubeconfigError(f"{user.file}: user {name!r} impersonates a name with a line break: remove that")
     if not found.user and found != Impersonation(""):
         raise KubeconfigError(
@@ -334,7 +344,10 @@ def write_kubeconfig(path: Path, access: ClusterAccess, *, cluster: str = "kajit
 
 
 def _named(tops: Sequence[Section], kind: str, name: str, *, required: bool = True) -> Section:
-    """An empty entry for an empty name."""
+    """The first cluster, user or context with this name in the files.
+
+    The entry is empty for an empty name, and for a missing one that is not `required`.
+    """
     section = f"{kind}s"
     for top in tops if name else ():
         found = [entry.section(kind) for entry in top.sections(section) if entry.text("name") == name]
@@ -351,14 +364,14 @@ def _named(tops: Sequence[Section], kind: str, name: str, *, required: bool = Tr
 
 
 def _bytes(entry: Section, name: str) -> bytes:
-    """`<name>-data` wins over the file `<name>`, as in kubectl."""
+    """The content of the field `<name>-data`, or else of the file in `<name>`, as in kubectl."""
     if data := entry.binary(f"{name}-data"):
         return data
     return read_file(Path(_beside(entry.file, file))) if (file := entry.text(name)) else b""
 
 
 def _beside(path: Path, file: str) -> str:
-    """A relative path is relative to the kubeconfig's folder."""
+    """The path of a file that a kubeconfig names. A relative one is relative to the kubeconfig's folder."""
     return str(path.parent / file) if file else ""
 
 

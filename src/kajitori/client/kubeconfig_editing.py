@@ -69,6 +69,7 @@ def _write(target: Path, content: bytes, *, private: bool) -> None:
 
 @contextmanager
 def _locked(path: Path) -> Iterator[None]:
+    """Hold kubectl's lock file, so that neither program overwrites the other's edit. Raises CommandError."""
     lock = path.with_name(f"{path.name}.lock")
     for _ in range(LOCK_ATTEMPTS):
         with suppress(FileExistsError):

@@ -46,8 +46,11 @@ class LeaseHeld(Exception):
 
 @dataclass(frozen=True, slots=True)
 class LeaseTiming:
-    """`duration_s` is the lease duration, `renew_s` the deadline for a renewal, and `retry_s` the interval between
-    attempts."""
+    """The times of an election.
+
+    `duration_s` is the lease duration, `renew_s` the deadline for a renewal, and `retry_s` the interval between
+    attempts.
+    """
 
     duration_s: int = 15
     renew_s: float = 10.0
@@ -108,11 +111,12 @@ class LeaderElection:
             self.leading = False
             for task in (work, renewal):
                 task.cancel()
+            # The work must have stopped before the lease is released, or it would overlap with the next leader's.
             await asyncio.gather(work, renewal, return_exceptions=True)
             if not lost:
                 await self._release()
         if lost:
-            renewal.result()
+            renewal.result()  # raises the error, if the renewal ended with one
             raise LeadershipLost(
                 f"lease {self._namespace}/{self._name} was not renewed within {self._timing.renew_s:g} s: "
                 "another process may lead now"
@@ -120,6 +124,7 @@ class LeaderElection:
         work.result()
 
     async def _acquire(self, *, waits: bool) -> None:
+        """Try until the lease is ours. Unless it `waits`, raise LeaseHeld when another holder renews it."""
         seen: Object | None = None
         while not await self._try_acquire_or_renew():
             if not waits and self._observed is not None and self._held_by_another():
@@ -131,6 +136,7 @@ class LeaderElection:
         self.leading = True
 
     async def _renew_until_lost(self) -> None:
+        """Renew the lease, and return when another process holds it or no renewal succeeded for `renew_s`."""
         renewed_at_s = self._clock.monotonic()
         while True:
             await self._clock.sleep(self._timing.retry_s)
@@ -174,6 +180,7 @@ class LeaderElection:
         self._observed = lease
 
     def _held_by_another(self) -> bool:
+        """Whether the last observed lease has another holder, and has not expired by our clock."""
         if self._observed is None:
             return False
         spec = self._observed["spec"]

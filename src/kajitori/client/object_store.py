@@ -11,8 +11,10 @@ _ByKey = dict[ObjectKey, Object]
 
 
 class ObjectStore:
-    """Objects are shared with every reader, so they must never be changed: an index finds an old entry by its
-    object."""
+    """Objects by key, by namespace and by indexes.
+
+    They are shared with every reader and must never be changed: old index entries are found from the old object.
+    """
 
     def __init__(self) -> None:
         self._objects: _ByKey = {}
@@ -40,8 +42,10 @@ class ObjectStore:
         return len(self._by_namespace.get(namespace, ()))
 
     def add_index(self, name: str, function: IndexFunction, only: Condition | None = None) -> None:
-        """Adding the same index again does nothing; another function under the same name is a ValueError. `function`
-        must return nothing for an object that fails `only`."""
+        """Add an index, and fill it. `function` must return nothing for an object that fails `only`.
+
+        Adding the same index again does nothing; another function under the same name is a ValueError.
+        """
         taken = self._functions.get(name)
         if taken is not None:
             if taken != function:
@@ -63,7 +67,7 @@ class ObjectStore:
         return tuple(self._indexes[name])
 
     def put(self, key: ObjectKey, obj: Object) -> Object | None:
-        """Returns the object that was stored under this key before."""
+        """Store and index an object, and return the one that it replaces."""
         old = self._objects.get(key)
         if old is not None:
             self._unindex(key, old)
@@ -77,7 +81,7 @@ class ObjectStore:
         return old
 
     def remove(self, key: ObjectKey) -> Object | None:
-        """Returns the removed object."""
+        """Remove an object, and return it; None if there was none."""
         old = self._objects.pop(key, None)
         if old is not None:
             _leave(self._by_namespace, (key.namespace,), key)

@@ -23,8 +23,11 @@ _ERRORS = (OSError, ValueError, LookupError, TypeError, AttributeError, CommandE
 
 
 def get_id_token(config: Section, user: str) -> Credential:
-    """New tokens are saved in the kubeconfig, as kubectl does, because an issuer may accept a refresh token only once.
-    Raises BadConfiguration."""
+    """The user's ID token, which is refreshed first if it has expired.
+
+    New tokens are saved in the kubeconfig, as kubectl does, because an issuer may accept a refresh token only once.
+    Raises BadConfiguration.
+    """
     if found := _valid_token(config):
         return found
     try:
@@ -47,14 +50,16 @@ def _valid_token(config: Section) -> Credential | None:
 def _parse_token(config: Section) -> Credential:
     token = config.text("id-token").strip()
     try:
-        _, claims, _ = token.split(".") if token.isprintable() else []
+        if not token.isprintable():  # it is sent in a header
+            raise ValueError("not a JWT")
+        _, claims, _ = token.split(".")
         return Credential(token, expires_s=orjson.loads(base64.urlsafe_b64decode(claims + "=="))["exp"] - EARLY_S)
     except _ERRORS:
         raise config.error("id-token", "is not a JWT with an expiry: log in again") from None
 
 
 def _refresh(config: Section) -> dict[str, str]:
-    """Issuers take the client's secret either in a header or in the form."""
+    """Exchange the refresh token at the issuer, and return the fields to store in the kubeconfig."""
     if not (refresh_token := config.text("refresh-token")):
         raise ValueError("there is no refresh-token")
     issuer = config.text("idp-issuer-url", required=True).rstrip("/")
@@ -64,7 +69,7 @@ def _refresh(config: Section) -> dict[str, str]:
     login = basic_authorization(*map(quote_plus, client.values()))
     try:
         tokens = _request(config, endpoint, form, {"Authorization": login})
-    except ErrorStatus:
+    except ErrorStatus:  # some issuers take the client's secret only in the form
         tokens = _request(config, endpoint, form | {name: value for name, value in client.items() if value}, {})
     if not tokens.get("id_token"):
         raise ValueError("the issuer sent no id_token")

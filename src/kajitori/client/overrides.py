@@ -8,7 +8,7 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Overrides:
-    """Each field is the flag of that name. An empty value changes nothing."""
+    """kubectl's connection flags. Each field is the flag of that name. An empty value changes nothing."""
 
     cluster: str = ""
     user: str = ""
@@ -65,9 +65,10 @@ class Overrides:
 
 
 def _absolute(file: str | Path) -> str:
-    """A path in a flag is not relative to the kubeconfig."""
+    """The absolute path of a file in a flag, which is relative to the working directory, not to the kubeconfig."""
     return str(Path(file).absolute()) if file else ""
 
 
 def _merge(fields: Mapping[str, Any], dropped: Iterable[str], given: Mapping[str, Any]) -> dict[str, Any]:
+    """The fields, with the `dropped` ones set to null, and the non-empty `given` ones on top."""
     return {**fields, **dict.fromkeys(dropped), **{name: value for name, value in given.items() if value}}

@@ -19,8 +19,10 @@ async def list_all(
     label_selector: str = "",
     field_selector: str = "",
 ) -> list[Object]:
-    """If a page has expired, this begins again without a limit, as client-go's pager does. Raises StatusError and
-    Disconnected."""
+    """List all objects, a page at a time. Raises StatusError and Disconnected.
+
+    If the continue token expires, this begins again without a limit, as client-go's pager does.
+    """
     read_page = partial(client.list, resource, namespace, label_selector=label_selector, field_selector=field_selector)
 
     async def read_pages(limit: int) -> list[Object]:

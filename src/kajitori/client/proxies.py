@@ -22,7 +22,7 @@ _HEAD_BYTES_MAX = 64 << 10
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
-    """The proxy resolves the server's name. Both ways to connect raise OSError."""
+    """An HTTP, HTTPS or SOCKS5 proxy. The proxy resolves the server's name. Both ways to connect raise OSError."""
 
     scheme: str
     host: str
@@ -35,7 +35,7 @@ class Proxy:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Raises ValueError, without the text: it may have a password."""
+        """Parse a proxy's URL. Raises ValueError, without the text: it may have a password."""
         with suppress(ValueError):
             url = urlsplit(text)
             if url.scheme in PORTS and url.hostname:
@@ -58,6 +58,7 @@ class Proxy:
         return trusting_any_server() if self.is_insecure else trusting(self.cas, with_host_cas=True)
 
     async def open_tunnel(self, host: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        """Open asyncio's streams to a server through the proxy."""
         from python_socks.async_.asyncio.v2 import Proxy as Connector
 
         with self._naming_errors(), ExitStack() as on_failure:
@@ -75,7 +76,10 @@ class Proxy:
             return reader, writer
 
     def connect(self, host: str, port: int, tls: ssl.SSLContext | None, name: str, timeout_s: float) -> socket.socket:
-        """A blocking socket. With `tls`, the server needs a certificate for `name`."""
+        """Open a blocking socket to a server through the proxy.
+
+        With `tls`, the server needs a certificate for `name`.
+        """
         from python_socks.sync.v2 import Proxy as Connector
         from python_socks.sync.v2._stream import SyncSocketStream  # the standard library has no TLS within TLS
 
@@ -133,7 +137,7 @@ class _ConnectResponse:
         self.is_complete = False
 
     def feed(self, byte: bytes) -> None:
-        """Raises OSError unless the tunnel is open, or may still be."""
+        """Add one byte. Raises OSError if the response is a rejection, is cut off, or is too long."""
         self._head += byte
         if not byte or len(self._head) > _HEAD_BYTES_MAX:
             raise OSError("its response to CONNECT is incomplete or too long")
@@ -159,7 +163,10 @@ def proxy_from_environment(server: str, environment: Mapping[str, str]) -> str:
 
 
 def _matches(entry: str, host: str, port: int) -> bool:
-    """An entry is `*`, a CIDR, or an IP or a domain with an optional port. A leading dot means only subdomains."""
+    """Whether an entry of NO_PROXY covers a host and port.
+
+    An entry is `*`, a CIDR, or an IP or a domain with an optional port. A leading dot means only subdomains.
+    """
     if entry.count(":") == 1 or entry.startswith("["):
         entry = entry.removesuffix(f":{port}").strip("[]")
     if entry in ("", "*"):

@@ -14,10 +14,13 @@ CHECK_INTERVAL_S = 2.0
 
 
 class RenewedAddress:
-    """`current` is the address for the next connection. Open connections keep the certificates they began with."""
+    """A server's address with its current certificates.
+
+    `current` is the address for the next connection. Open connections keep the certificates they began with.
+    """
 
     def __init__(self, address: Address, access: ClusterAccess | None, clock: Clock) -> None:
-        """Without an access the connections are plain HTTP. Certificates that no kubeconfig holds never change."""
+        """Add the TLS settings of `access`; None means plain HTTP. Only certificates from a kubeconfig are reloaded."""
         self._clock = clock
         self._looked_s = clock.monotonic()
         self._renewed: Reread[Address] | None = None
@@ -37,8 +40,9 @@ class RenewedAddress:
 
 
 def _secured(address: Address, access: ClusterAccess) -> Address:
-    """A connection to an address of this machine comes from that address, so the greeting names the server's."""
+    """The address with a TLS context, and with a greeting if it has a Unix socket and a client certificate."""
     greets = address.socket and access.client_certificate
+    # A connection to an address of this machine comes from that address, so the greeting names the server's.
     greeting = Greeting(address.host, access.client_certificate, access.client_key).encode() if greets else b""
     return replace(address, tls=tls_context(access), greeting=greeting)
 

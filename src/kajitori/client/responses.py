@@ -13,7 +13,7 @@ _PIECE_BYTES = 1 << 20
 
 
 def retry_delay_s(status: int, retry_after: str) -> int | None:
-    """None if the response is final."""
+    """The seconds to wait before sending a request again; None if the response is final."""
     is_temporary = status == HTTPStatus.TOO_MANY_REQUESTS or status >= HTTPStatus.INTERNAL_SERVER_ERROR
     if is_temporary and retry_after.isdecimal() and float(retry_after) <= RETRY_AFTER_S_MAX:
         return int(float(retry_after))
@@ -21,7 +21,7 @@ def retry_delay_s(status: int, retry_after: str) -> int | None:
 
 
 def decompress(body: bytes) -> bytes:
-    """Raises OSError."""
+    """Decompress a gzip body. Raises OSError if it is damaged or exceeds `DECOMPRESSED_BYTES_MAX`."""
     plain = bytearray()
     try:
         with gzip.open(io.BytesIO(body)) as stream:

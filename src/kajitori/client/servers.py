@@ -48,8 +48,10 @@ def is_address(address: str) -> bool:
 
 
 def servers_of(leases: Iterable[Object]) -> Iterator[str]:
-    """The addresses `HOST:PORT` in the leases. The servers delete old ones; a machine whose clock is wrong would take
-    others for old."""
+    """The addresses `HOST:PORT` in the leases.
+
+    Expiry is not checked, because a machine with a wrong clock would drop live servers. The servers delete old leases.
+    """
     return filter(is_address, (annotations_of(lease).get(SERVER, "") for lease in leases))
 
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds.core import SERVICE_ACCOUNT
+from kajitori.api.meta import Object
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
 from kajitori.client.wire import Wire, WireResponse
@@ -42,10 +43,11 @@ class AccountTokens:
         self._locks: dict[str, asyncio.Lock] = {}
 
     async def of(self, account: str) -> str:
-        """Raises StatusError, Disconnected."""
+        """A valid token of the account. Raises StatusError, Disconnected."""
         if (known := self._valid(account)) is None:
             async with self._locks.setdefault(account, asyncio.Lock()):
-                known = self._known[account] = self._valid(account) or await self._asked(account)
+                # Check again: another request may have got a token while this one waited for the lock.
+                known = self._known[account] = self._valid(account) or await self._request_token(account)
         return known.text
 
     def _valid(self, account: str) -> _Token | None:
@@ -58,29 +60,27 @@ class AccountTokens:
         if (known := self._known.get(account)) is not None and known.text == token:
             del self._known[account]
 
-    async def _asked(self, account: str) -> _Token:
+    async def _request_token(self, account: str) -> _Token:
+        """Request a new token, and create the service account first if it turns out to be missing."""
         request = {
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenRequest",
             "metadata": {},
             "spec": {"expirationSeconds": _LIFETIME_S},
         }
-        for made in (False, True):
-            if made:
-                with suppress(AlreadyExists):
-                    await self._client.create(SERVICE_ACCOUNT, {"metadata": {"name": account, "namespace": _NAMESPACE}})
-            try:
-                response = await self._client.create(
-                    SERVICE_ACCOUNT, request, _NAMESPACE, name=account, subresource="token"
-                )
-            except NotFound:
-                if made:
-                    raise
-                continue
-            status, now_s = response["status"], self._clock.now()
-            lasts_s = parse_timestamp(status["expirationTimestamp"]) - now_s
-            return _Token(status["token"], now_s + lasts_s * _RENEWED_AFTER)
-        raise AssertionError("the second attempt returns or raises")
+
+        async def create_token() -> Object:
+            return await self._client.create(SERVICE_ACCOUNT, request, _NAMESPACE, name=account, subresource="token")
+
+        try:
+            response = await create_token()
+        except NotFound:
+            with suppress(AlreadyExists):
+                await self._client.create(SERVICE_ACCOUNT, {"metadata": {"name": account, "namespace": _NAMESPACE}})
+            response = await create_token()
+        status, now_s = response["status"], self._clock.now()
+        lasts_s = parse_timestamp(status["expirationTimestamp"]) - now_s
+        return _Token(status["token"], now_s + lasts_s * _RENEWED_AFTER)
 
 
 class ActingWire:
@@ -100,6 +100,7 @@ class ActingWire:
         account = ACTING.get()
         if not account:
             return await self._own.request(method, target, body, headers)
+        # After a 401, try once more with a new token: the account may have been deleted and created again.
         for _ in range(2):
             token = await self._tokens.of(account)
             sent = {**headers, "Authorization": f"Bearer {token}"}

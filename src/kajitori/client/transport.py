@@ -25,8 +25,11 @@ SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
 
 @dataclass(frozen=True, slots=True)
 class TransportSettings:
-    """`connections` limits concurrent requests (further ones wait their turn, within `timeout_s`); watches are not
-    counted."""
+    """The limits of a transport.
+
+    `connections` limits concurrent requests (further ones wait their turn, within `timeout_s`); watches are not
+    counted.
+    """
 
     connections: int = 8
     timeout_s: float = 60.0
@@ -68,7 +71,7 @@ class Transport:
         try:
             return await self._deadlines.within(self._request(method, target, body, headers))
         except TimeoutError:
-            raise self._late(method, target) from None
+            raise self._timeout_error(method, target) from None
 
     @asynccontextmanager
     async def stream(
@@ -88,7 +91,7 @@ class Transport:
     async def _open_stream(self, target: str, headers: Mapping[str, str]) -> tuple[Connection, int, dict[str, str]]:
         self._check_open()
         response = self._idle.request(self.address, self._head("GET", target, b"", headers), b"", again=True)
-        return await self._in_time("GET", target, response)
+        return await self._with_timeout("GET", target, response)
 
     async def upgrade(
         self, target: str, headers: Mapping[str, str]
@@ -96,7 +99,7 @@ class Transport:
         """Sends a GET that asks for another protocol. The caller reads the response and closes the connection."""
         self._check_open()
         head = self._head("GET", target, b"", headers)
-        reader, writer = await self._in_time("GET", target, open_streams(self.address))
+        reader, writer = await self._with_timeout("GET", target, open_streams(self.address))
         writer.write(head)
         return reader, writer
 
@@ -106,19 +109,20 @@ class Transport:
         for connection in tuple(self._streams):
             connection.close()
 
-    async def _in_time(self, method: str, target: str, step: Awaitable[T]) -> T:
+    async def _with_timeout(self, method: str, target: str, step: Awaitable[T]) -> T:
         try:
             return await self._deadlines.within(step)
         except TimeoutError:
-            raise self._late(method, target) from None
+            raise self._timeout_error(method, target) from None
 
-    def _late(self, method: str, target: str) -> Disconnected:
+    def _timeout_error(self, method: str, target: str) -> Disconnected:
         return Disconnected(f"{self.address}: {method} {target}: no response within {self._settings.timeout_s:g} s")
 
     async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         async with self._slots:
             self._check_open()
-            head, again = self._head(method, target, body, headers), method in SAFE_METHODS
+            head = self._head(method, target, body, headers)
+            again = method in SAFE_METHODS  # a write whose response was lost may have been applied
             address = self.address
             connection, status, responded = await self._idle.request(address, head, body, again=again)
             try:
@@ -134,8 +138,11 @@ class Transport:
             raise Disconnected(f"{self.address}: this client is closed")
 
     def _head(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> bytes:
-        shown = self._authorization.current()
-        lines = encode_lines({**self._headers, **headers, **({"Authorization": shown} if shown else {})})
+        """The request line and the headers, with the current credentials."""
+        all_headers = {**self._headers, **headers}
+        if authorization := self._authorization.current():
+            all_headers["Authorization"] = authorization
+        lines = encode_lines(all_headers)
         first = f"{method} {self._prefix + target or '/'} HTTP/1.1\r\n".encode("latin-1")
         if body or method not in SAFE_METHODS:
             return b"%b%bContent-Length: %d\r\n\r\n" % (first, lines, len(body))

@@ -25,10 +25,13 @@ from kajitori.kit.clock import Clock
 
 
 class UserTransport(Transport):
-    """`access` has the credentials that were used last. A renewal leaves open watches running."""
+    """A `Transport` that follows client-go's rules.
+
+    `access` has the credentials that were used last. A renewal leaves open watches running.
+    """
 
     def __init__(self, access: ClusterAccess, clock: Clock, user_agent: str, settings: TransportSettings) -> None:
-        """Raises ValueError."""
+        """Take the proxy from the environment unless `access` names one. Raises ValueError."""
         self.access = replace(access, proxy_url=access.proxy_url or proxy_from_environment(access.server, os.environ))
         self._clock = clock
         self._credential = Credential()
@@ -80,6 +83,7 @@ class UserTransport(Transport):
         return delay_s is not None
 
     async def _update_credential(self) -> Credential:
+        """Renew the provider's credential if it has expired, switch to the current one, and return it."""
         if (provider := self.access.provider) is None:
             return self._credential
         if provider.credential.expires_s <= self._clock.now():
@@ -90,7 +94,7 @@ class UserTransport(Transport):
         return credential
 
     def _use(self, access: ClusterAccess) -> None:
-        """With another certificate the address differs, so that kept connections are not used again."""
+        """Switch to new credentials. Another certificate makes another address, so kept connections are not reused."""
         if access.client_certificate != self.access.client_certificate:
             try:
                 self._server = RenewedAddress(self.address, access, self._clock)

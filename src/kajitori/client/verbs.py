@@ -196,6 +196,7 @@ class WireClient(Client):
         *,
         ignore_body: bool = False,
     ) -> Object:
+        """Send a request, and return the decoded response. Raises StatusError unless the status is 2xx."""
         sent = headers or (JSON if body else {})
         response = await self._wire.request(method, _target(path, query) if query else path, body, sent)
         if not 200 <= response.status < 300:
@@ -222,6 +223,7 @@ def _document(body: bytes, wire: Wire) -> Object:
 
 
 def error_of(response: WireResponse) -> StatusError:
+    """The error for a failed response, also if its body is not a Status."""
     try:
         status = orjson.loads(response.body)
     except orjson.JSONDecodeError:

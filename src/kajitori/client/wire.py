@@ -11,7 +11,7 @@ _WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 
 @dataclass(slots=True)
 class WireResponse:
-    """Header names are lower case."""
+    """A complete HTTP response. Header names are lower case."""
 
     status: int
     headers: dict[str, str]
@@ -24,7 +24,10 @@ def warnings_in(headers: Mapping[str, str]) -> list[str]:
 
 
 class Wire(Protocol):
-    """A `target` is a percent-encoded path with its query. Every failure below HTTP is raised as Disconnected."""
+    """Carries HTTP requests to one server.
+
+    A `target` is a percent-encoded path with its query. Every failure below HTTP is raised as Disconnected.
+    """
 
     @property
     def address(self) -> object:
