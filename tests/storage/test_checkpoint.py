@@ -28,9 +28,9 @@ class Store:
 
     def carry(self) -> None:
         """Write until a checkpoint begins, and wait for its part beside the writer."""
-        while self.checkpoints._carrying is None:
+        while self.checkpoints._copying is None:
             self.write()
-        self.checkpoints._carrying.result(60)
+        self.checkpoints._copying.result(60)
 
     def rows(self) -> int:
         return self.writer.execute("SELECT count(*) FROM history").get

@@ -56,8 +56,8 @@ async def test_certificates_are_checked_once_in_each_period():
     calls.members.renewed = Mock(return_value=())
     for _ in range(3):
         await clock.advance(FILES_CHECK_S)
-        calls._renew()
-        calls._renew()
+        calls._reload_certificates()
+        calls._reload_certificates()
     assert calls.members.renewed.call_count == 3
 
 

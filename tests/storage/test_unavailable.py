@@ -35,7 +35,7 @@ async def test_failures_are_translated_as_recorded():
     errors = [(code, "reason") for code in grpc.StatusCode] + [(grpc.StatusCode.NOT_FOUND, "")]
     errors += [(grpc.StatusCode.UNAVAILABLE, text) for text in DETAILS]
     for code, details in errors:
-        error = await calls._meaning(grpc.aio.AioRpcError(code, None, None, details), "member", 0)
+        error = await calls._storage_error(grpc.aio.AioRpcError(code, None, None, details), "member", 0)
         lines.append(f"etcd {code.name}: {type(error).__name__}: {error}")
     check_transcript(Path(__file__).with_name("failures.txt"), lines)
 
@@ -97,12 +97,12 @@ async def test_closed_store_in_memory_says_so():
 
 async def test_only_streams_of_a_lost_member_are_moved(monkeypatch):
     calls = Calls(EtcdAddress.parse("etcd://127.0.0.1:1"), VirtualClock())
-    monkeypatch.setattr(calls, "_return", AsyncMock())
+    monkeypatch.setattr(calls, "_return_home", AsyncMock())
     lost, kept = Mock(), Mock()
     calls._streams |= {lost: "lost", kept: "kept"}
     calls._move_streams("lost")
     await calls._returning
-    assert (calls._streams, lost.cancel.called, kept.cancel.called) == ({lost: "", kept: "kept"}, True, False)
+    assert (calls._moved, lost.cancel.called, kept.cancel.called) == ({lost}, True, False)
 
 
 @pytest.mark.parametrize(("sizes", "counts"), [([BATCH_BYTES // 4] * 9, [4, 4, 1]), ([0] * 201, [100, 100, 1])])

@@ -39,15 +39,17 @@ async def copy_to_etcd(source: Storage, target: EtcdStorage, skipped: Revision =
         for batch in _batches(page):
             if len(running) >= BATCHES_AT_ONCE:
                 done, running = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
-                _ = [each.result() for each in done]
+                for finished in done:
+                    finished.result()  # raises the error of a batch that failed
             running.add(asyncio.ensure_future(_put(target, ((prefix + r.key, r.value) for r in batch))))
     await asyncio.gather(*running)
     if (found := (await calls.range(everything)).count) != count:
         raise CannotOpen(
             f"etcd {calls.members.chosen} has {found} objects instead of {count}: another program writes there"
         )
-    # These two come last: with them the store is whole.
+    # These two keys come last, so that a copy that was interrupted never has them.
     last = await _put(target, ((f"{prefix}.offset", str(revision + skipped).encode()), (f"{prefix}.revision", b"")))
+    # Without the compaction, a client that watches from before the copy would get the copied objects as new events.
     read: Callable[[bytes], pb.CompactionResponse] = pb.CompactionResponse.FromString
     await calls.send("KV/Compact", pb.CompactionRequest(revision=last), read)
     return count
@@ -102,6 +104,7 @@ _CURRENT = "SELECT current.key, value, created, revision, {} FROM current LEFT J
 
 
 async def _pages(source: Storage, revision: Revision) -> AsyncIterator[tuple[Record, ...]]:
+    """All records of the store at one revision, a page at a time."""
     start = ""
     while True:
         page = await source.scan("", start, PAGE, revision)
@@ -112,6 +115,7 @@ async def _pages(source: Storage, revision: Revision) -> AsyncIterator[tuple[Rec
 
 
 def _batches(records: Iterable[Record]) -> Iterator[list[Record]]:
+    """Split the records into lists that each fit into one etcd transaction."""
     batch, size = list[Record](), 0
     for record in records:
         if batch and (len(batch) >= BATCH_RECORDS or size + len(record.value) > BATCH_BYTES):
@@ -124,6 +128,7 @@ def _batches(records: Iterable[Record]) -> Iterator[list[Record]]:
 
 
 async def _put(target: EtcdStorage, pairs: Iterable[tuple[str, bytes]]) -> Revision:
+    """Write the keys and values in one transaction, and return etcd's revision."""
     puts = [pb.RequestOp(request_put=pb.PutRequest(key=key.encode(), value=value)) for key, value in pairs]
     read: Callable[[bytes], pb.TxnResponse] = pb.TxnResponse.FromString
     return int((await target.calls.send("KV/Txn", pb.TxnRequest(success=puts), read)).header.revision)

@@ -1,6 +1,6 @@
 """The store in an etcd v3 cluster: its own revisions, transactions, watches and history, shared by several servers.
 
-Beside the keys `<prefix>/...` stand some of the store's own, which are never returned:
+Objects have the keys `<prefix>/...`. The store also has keys of its own, which it never returns:
 
 - `<prefix>.revision` is written in the same transaction as each change, so that its revision is that of our newest
   change, whatever else is kept in the same etcd.
@@ -94,26 +94,31 @@ class EtcdStorage:
         return Page(records, revision, found.more, found.count - len(records))
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
-        offset, key = await self.offset(), self._key(change.key)
-        condition = None
+        """Write one change if its key has the revision `expect`, and return the new revision. Raises Conflict."""
+        offset = await self.offset()  # the store's revisions are etcd's plus this
+        key = self._key(change.key)
+        condition = None  # etcd checks it and writes in one transaction
         if isinstance(change, Put):
             write = pb.RequestOp(request_put=pb.PutRequest(key=key, value=change.value))
         else:
             write = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
+            # Deleting a key that does not exist must not make a new revision.
             condition = pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.MOD, key=key, mod_revision=ABSENT)
-        if expect is not None:
-            # A revision from before the move is none of etcd's, and 0 would ask for an absent key.
-            theirs = expect - offset if expect > offset else -1
-            condition = _is_at(key, theirs if expect else ABSENT)
-        revision, there = await self._writes.write(condition, write, key, change.note)
+        if expect == ABSENT:
+            condition = _is_at(key, ABSENT)
+        elif expect is not None:
+            # A revision from before the store was moved to etcd must match nothing: -1, because 0 means "absent".
+            condition = _is_at(key, expect - offset if expect > offset else -1)
+        revision, current = await self._writes.write(condition, write, key, change.note)
         if revision:
             self._compact_if_due(revision + offset)
             return revision + offset
         if expect is None:
             return await self.revision()  # nothing was there to delete
-        raise Conflict(change.key, self._record(there) if there else None)
+        raise Conflict(change.key, self._record(current) if current else None)
 
     async def watch(self, prefix: Key, after: Revision) -> AsyncIterator[Event]:
+        """Yield every event after a revision. A stream that breaks is resumed after the last complete transaction."""
         position, failures = max(after, FIRST), 0
         await self.offset()
         while True:
@@ -153,7 +158,7 @@ class EtcdStorage:
             return ()
         while True:
             try:
-                return await self.calls.translated(self._past(prefix, position, until, limit), position)
+                return await self.calls.translated(self._read_past_events(prefix, position, until, limit), position)
             except MemberChanged:
                 continue
 
@@ -161,6 +166,7 @@ class EtcdStorage:
         return await self._newest.get()
 
     async def _ask_revision(self) -> Revision:
+        """Read the revision of our newest change from etcd."""
         found = await self._range(pb.RangeRequest(key=self._revision_key), LATEST, SOON_S)
         return int(found.kvs[0].mod_revision if found.kvs else found.header.revision) + await self.offset()
 
@@ -168,18 +174,22 @@ class EtcdStorage:
         """Always None: other servers write too."""
 
     async def compact(self, before: Revision, *, physical: bool = False) -> None:
-        """`physical` waits until etcd has removed the revisions from its file, which it does in the background."""
-        theirs = before - await self.offset()
-        if theirs < FIRST:
+        """Compact the revisions before `before`, unless that has been done.
+
+        `physical` waits until etcd has removed the revisions from its file, which it does in the background.
+        """
+        etcd_revision = before - await self.offset()
+        if etcd_revision < FIRST:
             return
         try:
-            request = pb.CompactionRequest(revision=theirs, physical=physical)
+            request = pb.CompactionRequest(revision=etcd_revision, physical=physical)
             timeout_s = DEFRAGMENT_LIMIT_S if physical else CALL_TIMEOUT_S
             await self.calls.ask("KV/Compact", request, pb.CompactionResponse.FromString, timeout_s)
         except Compacted:
             return
 
     async def take_turn(self, task: str, since: Revision) -> bool:
+        """Whether this server runs the task now. Of several that ask at once, one wins the compare-and-swap."""
         key = f"{self._prefix}.turn.{task}".encode()
         found = await self._range(pb.RangeRequest(key=key))
         last = found.kvs[0].mod_revision if found.kvs else ABSENT
@@ -214,6 +224,7 @@ class EtcdStorage:
         return self._offset
 
     async def _range(self, request: pb.RangeRequest, at: Revision = LATEST, timeout_s: float = 0.0) -> pb.RangeResponse:
+        """Send a range request at a revision of the store. Errors name the store's revisions, not etcd's."""
         offset = await self.offset()
         if at:
             # etcd takes 0 and less for the newest revision.
@@ -231,6 +242,7 @@ class EtcdStorage:
         return (self._prefix + key).encode()
 
     def _end(self, prefix: Key) -> bytes:
+        """The first key in etcd after all keys with this prefix."""
         end = prefix_end(self._prefix + (prefix or _SLASH))
         assert end is not None, "the store's own prefix has an end"
         return end.encode()
@@ -243,23 +255,31 @@ class EtcdStorage:
         return kv.key.decode()[len(self._prefix) :]
 
     def _event(self, event: pb.WatchEvent) -> Event:
-        """Raises Compacted when the record that this event replaced has already been forgotten."""
+        """Convert an event of etcd to one of the store.
+
+        Raises Compacted when the record that this event replaced has already been forgotten.
+        """
         kv = event.kv
         revision = kv.mod_revision + self._known_offset
         deleted = event.type == pb.WatchEvent.DELETE
         previous = self._record(event.prev_kv) if event.HasField("prev_kv") else None
-        if previous is None and (deleted or kv.create_revision != kv.mod_revision):
+        is_creation = not deleted and kv.create_revision == kv.mod_revision
+        if previous is None and not is_creation:
             raise Compacted(revision - 1, revision)
         return Event(self._name(kv), revision, None if deleted else self._record(kv), previous)
 
     # watches
 
-    async def _past(self, prefix: Key, after: Revision, until: Revision, limit: int) -> list[Event]:
-        """Read past events by watching all of our keys, which show how far the watch has come."""
+    async def _read_past_events(self, prefix: Key, after: Revision, until: Revision, limit: int) -> list[Event]:
+        """Read the events of a prefix between two revisions.
+
+        This watches all of our keys: a watch of the prefix alone might get no event that shows it has reached `until`.
+        """
         found = list[Event]()
         async with aclosing(self._watched(prefix, self._end(""), after)) as revisions:
             async for revision, events in revisions:
-                found += events if revision <= until else ()
+                if revision <= until:
+                    found += events
                 if revision >= until or len(found) >= limit:
                     return found
         raise self.calls.unreachable(self.calls.members.chosen, "the member closed the watch")
@@ -272,7 +292,8 @@ class EtcdStorage:
         _FellBehind if it `is_live`."""
         if self.calls.closed is not None:
             raise self.calls.closed
-        ours, arrived = self._key(prefix or _SLASH), list[pb.WatchEvent]()
+        wanted_prefix = self._key(prefix or _SLASH)
+        arrived: list[pb.WatchEvent] = []
         async with aclosing(self.calls.watched(self._revision_key, end, after - self._known_offset)) as responses:
             async for response in responses:
                 if response.compact_revision:
@@ -284,24 +305,26 @@ class EtcdStorage:
                 # Only a fragment ends in the middle of a transaction.
                 arrived = transactions.pop() if response.fragment and transactions else []
                 for changes in transactions:
-                    events = [self._event(each) for each in changes if each.kv.key.startswith(ours)]
+                    events = [self._event(each) for each in changes if each.kv.key.startswith(wanted_prefix)]
                     if events and (last := changes[-1].kv).key == self._revision_key:
                         events[0].note = note_in(last.value)
                     yield _revision_of(changes[0]) + self._known_offset, events
                 if is_live and transactions and not response.fragment:
                     lag = self.calls.newest - _revision_of(transactions[0][0])
-                    if lag > (LARGE_BACKLOG_REVISIONS if len(transactions) > 1 else LAG_REVISIONS_MAX):
+                    is_backlog = len(transactions) > 1
+                    if lag > (LARGE_BACKLOG_REVISIONS if is_backlog else LAG_REVISIONS_MAX):
                         raise _FellBehind
 
     # history
 
     def _compact_if_due(self, newest: Revision) -> None:
+        """Start a compaction in the background if the history is too long and none is running."""
         due = newest - self._compacted_to >= self._history_revisions + SLACK_REVISIONS
         if due and (self._compaction is None or self._compaction.done()):
             self._compaction = asyncio.ensure_future(self._compact_quietly(newest - self._history_revisions))
 
     async def _compact_quietly(self, before: Revision) -> None:
-        """Logs a failure instead of raising it; a later write tries again."""
+        """Compact, and only log a failure: a later write tries again."""
         try:
             await self.compact(before)
             self._compacted_to = before
@@ -318,4 +341,5 @@ def _revision_of(event: pb.WatchEvent) -> Revision:
 
 
 def _is_at(key: bytes, revision: Revision) -> pb.Compare:
+    """The condition that a key was last modified at this revision of etcd."""
     return pb.Compare(result=pb.Compare.EQUAL, target=pb.Compare.MOD, key=key, mod_revision=revision)

@@ -55,6 +55,7 @@ _NOT_SENT = (
 
 
 def _is_cancelled() -> bool:
+    """Whether the current task itself is being cancelled, and not only something that it awaits."""
     task = asyncio.current_task()
     return task is not None and task.cancelling() > 0
 
@@ -64,7 +65,10 @@ class MemberChanged(Exception):
 
 
 class Calls:
-    """`newest` is the highest revision in any response so far."""
+    """Sends requests and watches to etcd, and fails over between its members.
+
+    `newest` is the highest revision in any response so far.
+    """
 
     def __init__(self, address: EtcdAddress, clock: Clock) -> None:
         self.members = Members(address)
@@ -73,20 +77,26 @@ class Calls:
         self.closed: Unavailable | None = None
         self._clock = clock
         self._streams: dict[Any, str] = {}
+        """The open watch streams, each with the address of its member."""
+        self._moved: set[Any] = set()
+        """The streams that were cancelled so that their readers start again on another connection."""
         self._waits: set[asyncio.Future[Any]] = set()
-        self._choosing: asyncio.Task[None] | None = None
+        self._failover: asyncio.Task[None] | None = None
         """Runs while another member is sought. Requests wait for it."""
         self._returning: asyncio.Task[None] | None = None
-        self._looked_s = clock.monotonic()
+        self._files_checked_s = clock.monotonic()
         self._ending: asyncio.Future[list[None]] | None = None
         """The end of connections with earlier certificates."""
 
     async def send(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
     ) -> T:
-        """One request to one member. Raises OutcomeUnknown when it may have been carried out."""
-        self._renew()
-        await self._chosen()
+        """Send one request to the chosen member, without a retry.
+
+        Raises OutcomeUnknown when it may have been carried out.
+        """
+        self._reload_certificates()
+        await self._wait_for_failover()
         if self.closed is not None:
             raise self.closed
         reply = await self.translated(
@@ -98,8 +108,10 @@ class Calls:
     async def ask(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
     ) -> T:
-        """A request that may be repeated: if one member does not respond, others are asked until `CALL_TIMEOUT_S` have
-        passed in all, but for no less time than the first."""
+        """Send a request that is safe to repeat, and retry it on other members if one does not respond.
+
+        The retries end when `CALL_TIMEOUT_S` have passed in all, but get at least `timeout_s`.
+        """
         until_s = self._clock.monotonic() + CALL_TIMEOUT_S
         try:
             return await self.send(method, request, response, timeout_s)
@@ -114,6 +126,7 @@ class Calls:
     async def _ask_again(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float, last: Unavailable
     ) -> T:
+        """Retry with doubled timeouts: once per member, and further while the outcome is unknown."""
         tries = 1
         while isinstance(last, OutcomeUnknown) or tries < len(self.members.all):
             tries, timeout_s = tries + 1, 2 * timeout_s
@@ -130,6 +143,7 @@ class Calls:
         return await self.ask("KV/Range", request, read, timeout_s)
 
     async def translated(self, call: Awaitable[T], at: Revision = LATEST) -> T:
+        """Await a gRPC call, and raise its error as a StorageError. An unreachable member causes a failover."""
         member = self.members.chosen
         try:
             return await call
@@ -138,13 +152,14 @@ class Calls:
                 raise self.closed from None
             if error.code() in UNREACHABLE:
                 self.leave(member)
-            raise await self._meaning(error, member, at) from error
+            raise await self._storage_error(error, member, at) from error
         except asyncio.CancelledError:
             if self.closed is not None:
                 raise self.closed from None
             raise
 
-    async def _meaning(self, error: grpc.aio.AioRpcError, member: str, at: Revision) -> StorageError:
+    async def _storage_error(self, error: grpc.aio.AioRpcError, member: str, at: Revision) -> StorageError:
+        """The StorageError for an error of etcd. `at` is the revision that the request asked for."""
         details = error.details() or ""
         if "has been compacted" in details:
             return Compacted(at, await self._oldest(at))
@@ -169,6 +184,7 @@ class Calls:
         return self.unreachable(member, details or error.code().name)
 
     def unreachable(self, member: str, reason: str) -> Unavailable:
+        """The error for a member that did not respond: OutcomeUnknown, unless the request was surely not applied."""
         sent = not any(words in reason for words in _NOT_SENT)
         remedy = "check that etcd has a quorum and is reachable"
         if "SSL" in reason.upper():
@@ -179,45 +195,51 @@ class Calls:
 
     # members
 
-    def _renew(self) -> None:
-        """Take up changed certificates, now and then. Streams go over to new connections."""
-        if (now_s := self._clock.monotonic()) - self._looked_s < FILES_CHECK_S:
+    def _reload_certificates(self) -> None:
+        """Reload the certificates if their files have changed. Streams then move to new connections."""
+        if (now_s := self._clock.monotonic()) - self._files_checked_s < FILES_CHECK_S:
             return
-        self._looked_s = now_s
+        self._files_checked_s = now_s
         if earlier := self.members.renewed():
             logger.info("reloaded the etcd certificates")
             for stream in tuple(self._streams):
-                self._streams[stream] = ""
-                stream.cancel()
+                self._move(stream)
             self._ending = asyncio.gather(*(channel.close(grace=CALL_TIMEOUT_S) for channel in earlier))
 
     def leave(self, member: str) -> None:
-        """Use another member from now on, also for the streams, until the first one responds again."""
+        """Fail over from a member that does not respond, with its streams. The first member is used again later."""
         if member != self.members.chosen:
             self._move_streams(member)
-        elif len(self.members.all) > 1 and self._choosing is None:
-            self._choosing = asyncio.ensure_future(self._choose(member))
+        elif len(self.members.all) > 1 and self._failover is None:
+            self._failover = asyncio.ensure_future(self._fail_over(member))
 
-    async def _chosen(self) -> None:
-        if self._choosing is not None:
-            await asyncio.wait((self._choosing,))
+    async def _wait_for_failover(self) -> None:
+        if self._failover is not None:
+            await asyncio.wait((self._failover,))
 
-    async def _choose(self, lost: str) -> None:
+    async def _fail_over(self, lost: str) -> None:
+        """Find a member that has a leader, and switch to it."""
         try:
             self.members.turn_from(lost, await find_member(self.members, self._clock, lost))
         finally:
-            self._choosing = None
+            self._failover = None
         self._move_streams(lost)
 
     def _move_streams(self, member: str) -> None:
-        for stream, place in tuple(self._streams.items()):
-            if place == member:
-                self._streams[stream] = ""
-                stream.cancel()
+        """End the streams to a member, and begin to wait for the first member to respond again."""
+        for stream, stream_member in tuple(self._streams.items()):
+            if stream_member == member:
+                self._move(stream)
         if self._returning is None or self._returning.done():
-            self._returning = asyncio.ensure_future(self._return())
+            self._returning = asyncio.ensure_future(self._return_home())
 
-    async def _return(self) -> None:
+    def _move(self, stream: Any) -> None:
+        """Cancel a stream, so that its reader gets MemberChanged."""
+        self._moved.add(stream)
+        stream.cancel()
+
+    async def _return_home(self) -> None:
+        """Poll the first member until it responds, and then send requests there again."""
         request = pb.RangeRequest(key=f"{self.prefix}.revision".encode())
         while not self.members.at_home:
             await self._clock.sleep(HOME_LOOK_S)
@@ -235,7 +257,7 @@ class Calls:
         create = pb.WatchCreateRequest(
             key=begin, range_end=end, start_revision=max(after, 0) + 1, prev_kv=True, fragment=True
         )
-        await self._chosen()
+        await self._wait_for_failover()
         if self.closed is not None:
             raise self.closed
         member = self.members.chosen
@@ -250,7 +272,7 @@ class Calls:
             while (response := await self._until_closed(call.read())) is not grpc.aio.EOF:
                 yield response
         except grpc.aio.AioRpcError:
-            if not self._streams[call] and self.closed is None:
+            if call in self._moved and self.closed is None:
                 raise MemberChanged from None
             raise
         except asyncio.CancelledError:
@@ -262,6 +284,7 @@ class Calls:
             raise MemberChanged from None  # it ended before the request was written
         finally:
             del self._streams[call]
+            self._moved.discard(call)
             call.cancel()
 
     async def _until_closed(self, step: Awaitable[T]) -> T:
@@ -292,6 +315,6 @@ class Calls:
             self._returning.cancel()
         for wait in (*self._waits, *self._streams):
             wait.cancel()
-        if self._choosing is not None:
-            self._choosing.cancel()
+        if self._failover is not None:
+            self._failover.cancel()
         await self.members.close()

@@ -35,8 +35,11 @@ _OPTIONS = (
 
 @dataclass(frozen=True, slots=True)
 class EtcdAddress:
-    """`etcd://host:port,host:port[/prefix][?ca=FILE&cert=FILE&key=FILE]`; TLS is used when any of these is given;
-    without `ca`, the system's CAs are trusted."""
+    """The members, key prefix and TLS files of an etcd cluster.
+
+    Its URL is `etcd://host:port,host:port[/prefix][?ca=FILE&cert=FILE&key=FILE]`. TLS is used when any of the files is
+    given. Without `ca`, the system's CAs are trusted.
+    """
 
     members: tuple[str, ...]
     prefix: str = DEFAULT_PREFIX
@@ -48,7 +51,7 @@ class EtcdAddress:
 
     @classmethod
     def parse(cls, url: str) -> "EtcdAddress":
-        """Raises CannotOpen."""
+        """Parse an `etcd://` URL. Raises CannotOpen."""
         # Parsed by hand: urllib rejects several members when one of them is an IPv6 address.
         scheme, _, rest = url.partition("://")
         rest, _, query = rest.partition("?")
@@ -94,8 +97,10 @@ class Members:
         return self._chosen == 0
 
     def turn_from(self, member: str, to: str = "") -> None:
-        """Use another one from now on, unless someone has already turned away from this one. Without `to`, it is the
-        next one."""
+        """Switch from `member` to `to`, by default the next one.
+
+        This does nothing if `member` is no longer the chosen one: two failed requests must not skip a healthy member.
+        """
         if member == self.chosen:
             following = (self._chosen + 1) % len(self.all)
             self._chosen = self.all.index(to) if to in self.all else following
@@ -104,14 +109,16 @@ class Members:
         self._chosen = 0
 
     def know(self, members: Sequence[str]) -> None:
-        """Take up members that have joined or left since the start; the first one stays."""
+        """Update the list of members. The first one stays first."""
         chosen = self.chosen
         self.all = (self.all[0], *(member for member in members if member != self.all[0]))
         self._chosen = self.all.index(chosen) if chosen in self.all else 0
 
     def renewed(self) -> tuple[grpc.aio.Channel, ...]:
-        """Take up certificates whose files have changed, for new channels. Returns the earlier channels, which are to
-        be closed when their calls have ended; none if nothing has changed."""
+        """Reload certificates whose files have changed, and return the channels that still use the old ones.
+
+        The caller closes them when their calls have ended.
+        """
         if (credentials := self._files.current()) is self._credentials:
             return ()
         self._credentials = credentials
@@ -143,7 +150,7 @@ class Members:
         return await stub(request, timeout=timeout_s)  # type: ignore[no-any-return]
 
     async def close(self) -> None:
-        """Let running calls finish."""
+        """Close all channels, after their running calls have finished."""
         for channel in self._channels.values():
             await channel.close(grace=CALL_TIMEOUT_S)
 
@@ -153,7 +160,7 @@ class UnusableFile(CannotOpen, ValueError):
 
 
 def _credentials(address: EtcdAddress) -> Any:
-    """Raises UnusableFile."""
+    """gRPC's credentials from the address's TLS files; None if it has none. Raises UnusableFile."""
     if not (address.ca or address.certificate or address.key):
         return None
     if bool(address.certificate) != bool(address.key):
@@ -165,7 +172,7 @@ def _credentials(address: EtcdAddress) -> Any:
 
 
 def _reject_mismatch(certificate: str, key: str) -> None:
-    """All other faults are left to gRPC. Raises UnusableFile."""
+    """Raise UnusableFile if the key does not belong to the certificate. Other faults are left to gRPC."""
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(certificate, key, password="")
     except (ssl.SSLError, ValueError) as error:

@@ -17,7 +17,10 @@ _READ_MEMBERS: Callable[[bytes], pb.MembersResponse] = pb.MembersResponse.FromSt
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A member that has not started yet has no name and no client addresses. A learner does not vote yet."""
+    """A member of the etcd cluster.
+
+    A member that has not started yet has no name and no client addresses. A learner does not vote yet.
+    """
 
     id: int
     name: str
@@ -28,13 +31,13 @@ class Member:
 
     @property
     def is_unborn(self) -> bool:
-        """Whether it was entered for a machine that has not started it yet, and perhaps never will."""
+        """Whether it was added as a learner but has not started yet, and perhaps never will."""
         return self.is_learner and not self.name
 
 
 @dataclass(frozen=True, slots=True)
 class MemberStatus:
-    """`fault` is empty when the member responds and all is well."""
+    """The health and size of a member. `fault` is empty when the member responds and all is well."""
 
     fault: str
     size_bytes: int = 0
@@ -49,6 +52,8 @@ class MemberStatus:
 
 
 class EtcdCluster:
+    """Lists, changes and maintains the members of an etcd cluster."""
+
     def __init__(self, calls: Calls) -> None:
         self._calls = calls
 
@@ -62,25 +67,30 @@ class EtcdCluster:
         return next((member for member in await self.members() if member.id == response.header.member_id), None)
 
     async def add_learner(self, peer_url: str) -> Member:
-        """Raises StorageError, among others while another member is still learning."""
+        """Add a member that does not vote yet.
+
+        Raises StorageError, among others while another member is still learning.
+        """
         request = pb.MemberAddRequest(peerURLs=[peer_url], isLearner=True)
         read: Callable[[bytes], pb.MemberAddResponse] = pb.MemberAddResponse.FromString
         return _member((await self._calls.send("Cluster/MemberAdd", request, read)).member)
 
     async def promote(self, member: Member) -> None:
-        """Raises StorageError while the member has not caught up."""
+        """Make a learner a voting member. Raises StorageError while the member has not caught up."""
         await self._change("Promote", pb.MemberIdRequest(ID=member.id))
 
     async def remove(self, member: Member) -> None:
-        """A member that removes itself may stop before it responds."""
+        """Remove a member from the cluster."""
         request = pb.MemberIdRequest(ID=member.id)
         try:
             await self._calls.send("Cluster/MemberRemove", request, _READ_MEMBERS)
         except StorageError:
+            # A member that removes itself may stop before it responds. So retry only if it is still listed.
             if any(other.id == member.id for other in await self.members()):
                 await self._change("Remove", request)
 
     async def move(self, member: Member, peer_url: str) -> None:
+        """Change the URL at which the other members reach this one."""
         await self._change("Update", pb.MemberUpdateRequest(ID=member.id, peerURLs=[peer_url]))
 
     async def status(self, member: Member) -> MemberStatus:
@@ -105,7 +115,7 @@ class EtcdCluster:
         await self._direct(place, "Maintenance/Defragment", request, pb.DefragmentResponse, DEFRAGMENT_LIMIT_S)
 
     async def disarm(self) -> bool:
-        """Let a database that was full be written again. Returns whether it was."""
+        """Clear the alarms that block writes to a full database. Returns whether there were any."""
         read: Callable[[bytes], pb.AlarmResponse] = pb.AlarmResponse.FromString
         alarms = (await self._calls.ask("Maintenance/Alarm", pb.AlarmRequest(), read)).alarms
         full = [alarm for alarm in alarms if alarm.alarm == pb.NOSPACE]
@@ -115,11 +125,12 @@ class EtcdCluster:
         return bool(full)
 
     async def _change(self, verb: str, request: Any) -> tuple[Member, ...]:
+        """Call `Member<verb>`, and return the members that the response lists."""
         response = await self._calls.ask(f"Cluster/Member{verb}", request, _READ_MEMBERS)
         return tuple(map(_member, response.members))
 
     async def _direct(self, place: str, method: str, request: Any, response: Any, limit_s: float) -> Any:
-        """A call to one certain member. Raises AioRpcError."""
+        """Call the member at this address, without failover. Raises AioRpcError."""
         members = self._calls.members
         return await members.call_to(place, f"/etcdserverpb.{method}", request, response.FromString, limit_s)
 

@@ -19,8 +19,10 @@ FOUND_MAX_S = 3.0
 
 
 async def find_member(members: Members, clock: Clock, lost: str) -> str:
-    """A member other than the lost one whose leader responds too; "" if nobody responds, or no leader stands in
-    time."""
+    """Find a member other than `lost` whose leader responds too.
+
+    Returns "" if no other member responds, or no leader is elected in time.
+    """
     until_s, timeout_s = clock.monotonic() + FOUND_MAX_S, FIRST_S
     while True:
         responses: dict[str, pb.StatusResponse] = {}

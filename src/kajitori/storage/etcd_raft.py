@@ -14,7 +14,7 @@ RESPONSE_S = 1.0
 
 
 class RaftState:
-    """The last list of members is kept, so that they are still shown when none responds."""
+    """Reads the Raft state from all members. It keeps their last list, to show them when none responds."""
 
     def __init__(self, members: Members) -> None:
         self._channels = members
@@ -22,10 +22,11 @@ class RaftState:
         self._latest = Latest(self._ask, 2 * RESPONSE_S)
 
     async def read(self) -> dict[str, Any]:
-        """See `document`. Concurrent calls share their requests."""
+        """The current state, in the form of `document`. Concurrent calls share their requests."""
         return await self._latest.get()
 
     async def _ask(self) -> dict[str, Any]:
+        """Get the list of members from the first address that responds, then ask each for its status."""
         for place in dict.fromkeys((*self._channels.all, *filter(None, map(_address, self._members)))):
             if found := await self._call(place, "Cluster/MemberList", pb.MemberListRequest(), pb.MembersResponse):
                 self._members = found.members
@@ -37,7 +38,7 @@ class RaftState:
         return document(members, await asyncio.gather(*asked))
 
     async def _call(self, place: str, method: str, request: Any, response: Any) -> Any:
-        """None without a response."""
+        """The response of the member at this address; None if there is none."""
         with suppress(grpc.aio.AioRpcError, grpc.aio.UsageError):  # the second is that of a closed channel
             if place:
                 path = f"/etcdserverpb.{method}"
@@ -50,8 +51,11 @@ def _address(member: pb.Member) -> str:
 
 
 def document(members: Sequence[pb.Member], statuses: Sequence[pb.StatusResponse | None]) -> dict[str, Any]:
-    """`leader` is empty unless a member says that it leads the newest term. `quorum` says whether a majority of the
-    voting members responds."""
+    """The Raft state as JSON: the members, the leader, the term and the quorum.
+
+    `leader` is empty unless a member says that it leads the newest term. `quorum` says whether a majority of the voting
+    members responds.
+    """
     names = {each.ID: each.name or f"{each.ID:x}" for each in members}
     term = max((each.raftTerm for each in statuses if each is not None), default=0)
     items: list[dict[str, Any]] = []

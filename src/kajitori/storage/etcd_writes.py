@@ -32,7 +32,11 @@ WRITE_LIMIT_S = 15.0
 
 @dataclass(slots=True, eq=False)
 class _Attempt:
-    """One sending of a transaction. `since` is a revision before it, `found` that of its mark."""
+    """One try to send a transaction.
+
+    `fence` is the revision that it expects the fence to have, and `since` a revision before it was sent. `found` is the
+    revision of its mark, once that was seen. It is `settled` when its outcome is known and final.
+    """
 
     mark: bytes
     fence: Revision
@@ -43,6 +47,8 @@ class _Attempt:
 
 @dataclass(slots=True)
 class Writes:
+    """Sends writes to etcd, and finds out what became of those without a response."""
+
     calls: Calls
     clock: Clock
     _fence: Revision = ABSENT
@@ -68,7 +74,9 @@ class Writes:
 
         Raises OutcomeUnknown if the outcome stays unknown, and Unavailable if nothing was written.
         """
-        timeout_s, rejections, until_s = SOON_S, 0, self.clock.monotonic() + WRITE_LIMIT_S
+        timeout_s = SOON_S
+        until_s = self.clock.monotonic() + WRITE_LIMIT_S
+        rejections = 0
         while True:
             self._count += 1
             attempt = _Attempt(f"{self._own}.{self._count} ".encode() + note, self._fence, self.calls.newest)
@@ -78,6 +86,7 @@ class Writes:
                 left_s = until_s - self.clock.monotonic()
                 reply = await self.calls.send("KV/Txn", transaction, pb.TxnResponse.FromString, min(timeout_s, left_s))
             except OutcomeUnknown:
+                # Repeating it at once could apply the write twice, or report its own success as a conflict.
                 await self._settle(attempt, until_s)
                 if attempt.found:
                     return attempt.found, None
@@ -88,7 +97,8 @@ class Writes:
             except Full:
                 if await self._was_applied(attempt, until_s):
                     return attempt.found, None
-                if condition is None or not change.HasField("request_delete_range"):
+                is_deletion = change.HasField("request_delete_range")
+                if condition is None or not is_deletion:
                     raise
                 return await self._delete_when_full(condition, change, key)
             except Unavailable:
@@ -100,14 +110,18 @@ class Writes:
                 self._open.discard(attempt)
             if reply.succeeded:
                 return int(reply.header.revision), None
-            there, fence = (response.response_range.kvs for response in reply.responses)
-            raised = fence[0].mod_revision if fence else ABSENT
-            if raised == attempt.fence:
-                return ABSENT, there[0] if there else None
-            self._fence = max(self._fence, raised)
+            at_key, at_fence = (response.response_range.kvs for response in reply.responses)
+            fence = at_fence[0].mod_revision if at_fence else ABSENT
+            if fence == attempt.fence:  # so it is the caller's condition that failed
+                return ABSENT, at_key[0] if at_key else None
+            # The fence was raised meanwhile, which is no conflict: try again with its new revision.
+            self._fence = max(self._fence, fence)
 
     async def _was_applied(self, attempt: _Attempt, until_s: float) -> bool:
-        """etcd applies the transaction that first exceeds its quota, but reports an error. Raises OutcomeUnknown."""
+        """Whether an attempt that got "database full" was applied nevertheless. Raises OutcomeUnknown.
+
+        etcd applies the transaction that first exceeds its quota, but reports an error for it.
+        """
         try:
             await within(self.clock, until_s - self.clock.monotonic(), self._find_mark(attempt))
         except (TimeoutError, StorageError) as error:
@@ -115,6 +129,7 @@ class Writes:
         return attempt.found != ABSENT
 
     async def _find_mark(self, attempt: _Attempt) -> None:
+        """Search the history for the attempt's mark, without writing, and set `attempt.found` if it is there."""
         last = await self.calls.range(pb.RangeRequest(key=self._mark_key))
         revision, since = last.header.revision, attempt.since
         while not last.kvs and revision > since + 1:  # a deletion has removed the mark
@@ -129,7 +144,7 @@ class Writes:
     async def _delete_when_full(
         self, condition: pb.Compare, change: pb.RequestOp, key: bytes
     ) -> tuple[Revision, pb.KeyValue | None]:
-        """Returns the same as `write`. A lost response cannot be settled, so it raises OutcomeUnknown."""
+        """Delete without a mark, and return the same as `write`. A lost response raises OutcomeUnknown."""
         unmark = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=self._mark_key))
         read = pb.RequestOp(request_range=pb.RangeRequest(key=key))
         transaction = pb.TxnRequest(compare=[condition], success=[change, unmark], failure=[read])
@@ -141,14 +156,14 @@ class Writes:
     def _transaction(
         self, condition: pb.Compare | None, change: pb.RequestOp, key: bytes, attempt: _Attempt
     ) -> pb.TxnRequest:
+        """The change and its mark, if the fence and the condition hold; otherwise a read of the key and the fence."""
         fence = pb.Compare(
             result=pb.Compare.EQUAL, target=pb.Compare.MOD, key=self._fence_key, mod_revision=attempt.fence
         )
         mark = pb.RequestOp(request_put=pb.PutRequest(key=self._mark_key, value=attempt.mark))
         reads = [pb.RequestOp(request_range=pb.RangeRequest(key=each)) for each in (key, self._fence_key)]
-        return pb.TxnRequest(
-            compare=[fence, *([condition] if condition else [])], success=[change, mark], failure=reads
-        )
+        conditions = [fence, condition] if condition else [fence]
+        return pb.TxnRequest(compare=conditions, success=[change, mark], failure=reads)
 
     async def _settle(self, attempt: _Attempt, until_s: float) -> None:
         """Find out whether the attempt has succeeded, and see to it that it does not succeed later. Raises
@@ -166,7 +181,7 @@ class Writes:
                 raise OutcomeUnknown(str(error)) from error
 
     async def _raise_fence(self) -> None:
-        """Settle all attempts in flight."""
+        """Write the fence, which makes all attempts in flight fail from now on, and look for their marks."""
         attempts = {attempt.mark: attempt for attempt in self._open}
         read: Callable[[bytes], pb.PutResponse] = pb.PutResponse.FromString
         response = await self.calls.ask("KV/Put", pb.PutRequest(key=self._fence_key), read, SOON_S)
@@ -181,7 +196,7 @@ class Writes:
             attempt.settled = True
 
     async def _scan_markers(self, attempts: dict[bytes, _Attempt], since: Revision, until: Revision) -> Revision:
-        """Read marks and fences up to a revision; returns how far it came."""
+        """Watch the marks from `since` to `until`, and note those of the attempts. Returns the revision reached."""
         try:
             async with aclosing(self.calls.watched(self._fence_key, self._mark_key + b"\0", since)) as responses:
                 async for response in responses:
@@ -205,6 +220,7 @@ class Writes:
 
 
 def note_in(mark: bytes) -> bytes:
+    """The change's note, which follows the mark after a space."""
     return mark.partition(b" ")[2]
 
 

@@ -28,7 +28,10 @@ class _Waiter:
 
 
 class EventLog:
-    """`newest` is the last revision appended. Events are appended in order, without gaps."""
+    """The newest events of a store, and the watchers that wait for more.
+
+    `newest` is the last revision appended. Events are appended in order, without gaps.
+    """
 
     def __init__(
         self, newest: Revision, older: Older, *, events_max: int = EVENTS_MAX, bytes_max: int = BYTES_MAX
@@ -45,6 +48,7 @@ class EventLog:
         self._closed: Unavailable | None = None
 
     def append(self, event: Event) -> None:
+        """Add the next event, drop the oldest ones beyond the bounds, and wake its watchers."""
         assert event.revision == self.newest + 1, f"revision {event.revision} after {self.newest}"
         self.newest = event.revision
         if event.revision - self._oldest >= len(self._ring):
@@ -56,7 +60,7 @@ class EventLog:
         self._wake(event)
 
     def skip_to(self, revision: Revision) -> None:
-        """The events up to this revision will not be appended: watchers read them from the backend's history."""
+        """Jump to a revision without its events. Watchers read those from the backend's history."""
         self.forget(self.newest)
         self.newest, self._oldest = revision, revision + 1
         for waiter in self._waiters:
@@ -74,7 +78,8 @@ class EventLog:
         while True:
             if self._closed is not None:
                 raise self._closed
-            if position + 1 < self._oldest and position < self.newest:
+            is_behind_ring = position + 1 < self._oldest and position < self.newest
+            if is_behind_ring:
                 events, position = await self._older(prefix, position)
                 for event in events:
                     event.note = self._note_of(event)
@@ -95,7 +100,8 @@ class EventLog:
         while position < until and len(found) < limit:
             if self._closed is not None:
                 raise self._closed
-            if position + 1 < self._oldest and position < self.newest:
+            is_behind_ring = position + 1 < self._oldest and position < self.newest
+            if is_behind_ring:
                 events, position = await self._older(prefix, position)
                 found += [event for event in events if event.revision <= until]
                 continue
@@ -107,7 +113,7 @@ class EventLog:
         return found[:limit]
 
     def close(self, reason: Unavailable) -> None:
-        """Every watch ends with this error."""
+        """End every watch with this error."""
         self._closed = reason
         for waiter in self._waiters:
             if not waiter.woken.done():
@@ -121,6 +127,7 @@ class EventLog:
         return self._notes.pop(event.revision, event.note)
 
     def _next(self, prefix: Key, position: Revision) -> Event | None:
+        """The first event of the prefix in the ring after this position, or None."""
         for revision in range(position + 1, self.newest + 1):
             event = self._ring[revision % len(self._ring)]
             if event is not None and event.key.startswith(prefix):
@@ -149,6 +156,7 @@ class EventLog:
         if event is not None:
             self._bytes -= _size(event)
             self._ring[slot] = None
+            # The backend's history has no notes, so keep those that no watcher has had yet.
             if event.revision > self._watched and event.note and len(self._notes) < NOTES_MAX:
                 self._notes[event.revision] = event.note
         self._oldest += 1

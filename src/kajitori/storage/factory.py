@@ -8,8 +8,11 @@ from kajitori.storage.interface import CannotOpen, Storage
 
 
 async def open_storage(where: str | Path, clock: Clock | None = None) -> Storage:
-    """`where` is `memory`, `sqlite:<path>` or just the path of a SQLite file, or `etcd://host:port,host:port`. Raises
-    CannotOpen."""
+    """Open a store.
+
+    `where` is `memory`, `sqlite:<path>` or just the path of a SQLite file, or `etcd://host:port,host:port`. Raises
+    CannotOpen.
+    """
     text = str(where)
     kind, _, rest = text.partition(":")
     if text == "memory":

@@ -34,7 +34,10 @@ class StorageError(Exception):
 
 
 class Conflict(StorageError):
-    """`current` is the record that the key has now, None when the key does not exist."""
+    """The key does not have the expected revision.
+
+    `current` is the record that the key has now, None when the key does not exist.
+    """
 
     def __init__(self, key: Key, current: "Record | None") -> None:
         super().__init__(f"{key} is not at the expected revision")
@@ -42,7 +45,7 @@ class Conflict(StorageError):
 
 
 class Compacted(StorageError):
-    """`oldest` is the lowest revision that can still be read."""
+    """The revision is no longer in the history. `oldest` is the lowest revision that can still be read."""
 
     def __init__(self, asked: Revision, oldest: Revision) -> None:
         super().__init__(f"revision {asked} has been compacted; the oldest is {oldest}")
@@ -50,6 +53,8 @@ class Compacted(StorageError):
 
 
 class FutureRevision(StorageError):
+    """The revision does not exist yet. `current` is the newest one."""
+
     def __init__(self, asked: Revision, current: Revision) -> None:
         super().__init__(f"revision {asked} is ahead of the current one, {current}")
         self.current = current
@@ -77,6 +82,8 @@ class TooLarge(StorageError):
 
 @dataclass(slots=True)
 class Record:
+    """A key with its value, and the revisions at which it was created and last modified."""
+
     key: Key
     value: bytes
     created: Revision
@@ -95,6 +102,8 @@ class Page:
 
 @dataclass(slots=True)
 class Put:
+    """A change that creates a key or replaces its value."""
+
     key: Key
     value: bytes
     note: bytes = b""
@@ -103,6 +112,8 @@ class Put:
 
 @dataclass(slots=True)
 class Delete:
+    """A change that removes a key."""
+
     key: Key
     note: bytes = b""
 
@@ -126,7 +137,10 @@ class Event:
 
 
 class Storage(Protocol):
-    """Every method may raise Unavailable. Revisions start at FIRST and grow by one with each change, for ever."""
+    """A key-value store with revisions and watches.
+
+    Every method may raise Unavailable. Revisions start at FIRST and grow by one with each change, for ever.
+    """
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
         """The record at that revision. Raises Compacted, FutureRevision."""

@@ -28,6 +28,7 @@ HISTORY_REVISIONS = 10_000
 SLACK_REVISIONS = 1_000
 
 _Version = tuple[Revision, Record | None]
+"""The revision of a change, and the record that it left; None after a deletion."""
 
 
 class MemoryStorage:
@@ -36,7 +37,7 @@ class MemoryStorage:
     def __init__(
         self, history_revisions: int = HISTORY_REVISIONS, records: Iterable[Record] = (), revision: Revision = FIRST
     ) -> None:
-        """It begins with these records, which are the state at `revision`, and without older versions."""
+        """Begin with these records as the state at `revision`, and without older versions."""
         self._versions: dict[Key, list[_Version]] = {each.key: [(each.modified, each)] for each in records}
         self._keys: list[Key] = sorted(self._versions)
         self._history_revisions = history_revisions
@@ -52,31 +53,36 @@ class MemoryStorage:
         return MemoryStorage(self._history_revisions, present, self.known_revision())
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
-        return self._version(key, self._at(at))
+        return self._record_at(key, self._readable_revision(at))
 
     async def scan(self, prefix: Key, start: Key = "", limit: int = 0, at: Revision = LATEST) -> Page:
-        revision = self._at(at)
+        revision = self._readable_revision(at)
         begin = bisect.bisect_left(self._keys, max(prefix, start))
         end_key = prefix_end(prefix)
         end = len(self._keys) if end_key is None else bisect.bisect_left(self._keys, end_key)
-        found = [r for key in self._keys[begin:end] if (r := self._version(key, revision)) is not None]
+        found = [r for key in self._keys[begin:end] if (r := self._record_at(key, revision)) is not None]
         taken = found[:limit] if limit else found
         remaining = len(found) - len(taken)
         return Page(tuple(taken), revision, remaining > 0, remaining)
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
+        """Write one change if its key has the revision `expect`, and return the new revision. Raises Conflict."""
         self._check_open()
-        newest = self._log.newest
-        current = self._version(change.key, newest)
-        if expect is not None and expect != (ABSENT if current is None else current.modified):
+        # Nothing below awaits, so no other write can come between the comparison and the swap.
+        newest = self._log.newest  # the revision of the store's last change
+        current = self._record_at(change.key, newest)
+        current_revision = ABSENT if current is None else current.modified
+        if expect is not None and expect != current_revision:
             raise Conflict(change.key, current)
         if isinstance(change, Delete) and current is None:
             return newest
         revision = newest + 1
-        record = None
+        record = None  # a deletion leaves no record
         if isinstance(change, Put):
-            record = Record(change.key, change.value, current.created if current else revision, revision)
-        self._append(Event(change.key, revision, record, current, change.note))
+            created = current.created if current else revision
+            record = Record(change.key, change.value, created, modified=revision)
+        self._append(Event(change.key, revision, record, current, change.note))  # stores it, and wakes the watchers
+        # Compaction forgets old versions. The slack lets it run once for many writes.
         if revision - self._oldest >= self._history_revisions + SLACK_REVISIONS:
             self._compact(revision - self._history_revisions)
         return revision
@@ -95,7 +101,7 @@ class MemoryStorage:
         return self._log.newest
 
     async def compact(self, before: Revision) -> None:
-        self._compact(self._known(before))
+        self._compact(self._existing_revision(before))
 
     async def take_turn(self, task: str, since: Revision) -> bool:
         return True
@@ -111,19 +117,22 @@ class MemoryStorage:
         if self._closed:
             raise Unavailable("the store is closed")
 
-    def _known(self, revision: Revision) -> Revision:
+    def _existing_revision(self, revision: Revision) -> Revision:
+        """Return the revision, or raise FutureRevision."""
         self._check_open()
         if revision > self._log.newest:
             raise FutureRevision(revision, self._log.newest)
         return revision
 
-    def _at(self, at: Revision) -> Revision:
-        revision = self._known(at) or self._log.newest
+    def _readable_revision(self, at: Revision) -> Revision:
+        """The revision to read at: the newest for LATEST. Raises Compacted, FutureRevision."""
+        revision = self._existing_revision(at) or self._log.newest
         if revision < self._oldest:
             raise Compacted(revision, self._oldest)
         return revision
 
-    def _version(self, key: Key, revision: Revision) -> Record | None:
+    def _record_at(self, key: Key, revision: Revision) -> Record | None:
+        """The key's record as it was at a revision; None if it did not exist then."""
         for modified, record in reversed(self._versions.get(key, ())):
             if modified <= revision:
                 return record
@@ -143,7 +152,12 @@ class MemoryStorage:
             event = self._events.pop(revision, None)
             if event is None:
                 continue
-            versions = [v for v in self._versions[event.key] if v[0] > revision or (v[0] == revision and v[1])]
+            # Keep the later versions, and this one unless it is a deletion.
+            versions: list[_Version] = [
+                (modified, record)
+                for modified, record in self._versions[event.key]
+                if modified > revision or (modified == revision and record is not None)
+            ]
             if versions:
                 self._versions[event.key] = versions
             else:
@@ -153,5 +167,5 @@ class MemoryStorage:
         self._log.forget(before)
 
     async def _older(self, prefix: Key, after: Revision) -> tuple[Sequence[Event], Revision]:
-        """The ring holds the whole history, so older events have been compacted."""
+        """Raise Compacted: the ring holds the whole history, so there are no older events."""
         raise Compacted(after, self._oldest)

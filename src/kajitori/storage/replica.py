@@ -46,7 +46,7 @@ class ReplicaStorage:
 
     @classmethod
     async def open(cls, end: socket.socket, committed: memoryview) -> "ReplicaStorage":
-        """Takes the socket over. Raises Unavailable."""
+        """Connect to the host, and subscribe to its events. Takes the socket over. Raises Unavailable."""
         storage = cls(committed)
         await storage._link.open(end)
         await storage._call("follow")
@@ -56,8 +56,8 @@ class ReplicaStorage:
         return record_of(await self._call("read", key, at))
 
     async def scan(self, prefix: Key, start: Key = "", limit: int = 0, at: Revision = LATEST) -> Page:
-        rows, *rest = await self._call("scan", prefix, start, limit, at)
-        return Page(tuple([Record(*row) for row in rows]), *rest)
+        rows, revision, more, remaining = await self._call("scan", prefix, start, limit, at)
+        return Page(tuple([Record(*row) for row in rows]), revision, more, remaining)
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
         if self._closed is not None:
@@ -104,22 +104,27 @@ class ReplicaStorage:
         await self._link.lost
 
     def _end(self, reason: Unavailable) -> None:
+        """Fail all watches and later calls with this error, unless the store has ended already."""
         if self._closed is None:
             self._closed = reason
             self._log.close(reason)
 
     def _take(self, after: Revision, rows: Sequence[Row]) -> None:
+        """Append the events that the host has pushed. They follow the revision `after`."""
         if after > self._log.newest:
+            # The host has left events out, for example while this replica was congested.
             self._log.skip_to(after)
         for row in rows:
             self._log.append(event_of(row))
 
     async def _older(self, prefix: Key, after: Revision) -> tuple[Sequence[Event], Revision]:
+        """Fetch events that are not in the ring from the host; see `event_log.Older`."""
         until = self._log.newest
         events = await self.history(prefix, after, until, REPLAY_EVENTS)
         return events, until if len(events) < REPLAY_EVENTS else events[-1].revision
 
     async def _call(self, name: str, *arguments: Any) -> Any:
+        """Call the host, and return its result or raise its error."""
         if self._closed is not None:
             raise self._closed
         try:
@@ -131,7 +136,9 @@ class ReplicaStorage:
         return result
 
     def _send_commits(self) -> None:
-        rows, waiting, self._rows, self._waiting = self._rows, self._waiting, [], []
+        """Send the gathered commits to the host in one call."""
+        rows, self._rows = self._rows, []
+        waiting, self._waiting = self._waiting, []
         if not rows:
             return
         try:
@@ -143,13 +150,16 @@ class ReplicaStorage:
         response.add_done_callback(partial(self._settle, waiting))
 
     def _settle(self, waiting: Sequence[asyncio.Future[Revision]], response: asyncio.Future[Any]) -> None:
+        """Give each waiting commit its revision or its error from the host's response."""
         self._sent.discard(response)
         try:
             error, results = response.result()
         except LinkError as failure:
             _fail(waiting, OutcomeUnknown(f"{_UNREACHABLE} and the write may have been applied: {failure}"))
             return
-        for future, result in zip(waiting, results or [error] * len(waiting), strict=True):
+        if not results:  # the whole call failed
+            results = [error] * len(waiting)
+        for future, result in zip(waiting, results, strict=True):
             if future.done():
                 continue
             if isinstance(result, int):

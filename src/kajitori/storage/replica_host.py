@@ -18,8 +18,11 @@ from kajitori.storage.sqlite_writer import Commit
 
 
 class ReplicaHost:
-    """`committed` is the shared memory of one number. A replica with more than `buffer_bytes` of unread events gets no
-    further ones until it has caught up; it then reads the missed ones from the history. It delays no other replica."""
+    """Runs the replicas' calls on the store, and pushes its events to them.
+
+    `committed` is the shared memory of one number. A replica with more than `buffer_bytes` of unread events gets no
+    further ones until it has caught up; it then reads the missed ones from the history. It delays no other replica.
+    """
 
     def __init__(self, storage: SqliteStorage, committed: memoryview, buffer_bytes: int = BUFFER_BYTES) -> None:
         self._storage = storage
@@ -50,7 +53,7 @@ class ReplicaHost:
         await link.open(end)
 
     async def close(self) -> None:
-        """The store stays open."""
+        """Disconnect all replicas. The store stays open."""
         self._task.cancel()
         for link in self._links:
             link.close()
@@ -65,10 +68,11 @@ class ReplicaHost:
         self._greet(link)
 
     def _greet(self, link: Link) -> None:
+        """Notify a replica of the revision that the next events follow, or that the store has ended."""
         link.send(self._closed or notice(EVENTS, self._sent, ()))
 
     async def _forward(self) -> None:
-        """Runs until the store ends."""
+        """Watch the store and publish its events, until the store ends."""
         loop = asyncio.get_running_loop()
         while not self._closed:
             try:
@@ -80,7 +84,10 @@ class ReplicaHost:
                 self._skip()
 
     def _skip(self) -> None:
-        """Either the store has ended, or events could not be read from its file. Then replicas fetch them later."""
+        """Handle a failed watch: notify the replicas that the store has ended, or skip to its newest revision.
+
+        Replicas fetch the skipped events from the history when they need them.
+        """
         self._publish()
         try:
             self._sent = self._storage.known_revision()
@@ -90,11 +97,15 @@ class ReplicaHost:
             self._greet(link)
 
     def _announce(self, revision: Revision) -> None:
-        """A read from the file may find a commit a moment before its event exists."""
+        """Publish a revision in shared memory, unless a newer one is there.
+
+        Reads call this too, because a read from the file may find a commit a moment before its event exists.
+        """
         if revision > self._committed[0]:
             self._committed[0] = revision
 
     def _publish(self) -> None:
+        """Announce the newest revision, then send the gathered events to every replica that is not congested."""
         self._announce(self._storage.newest)
         if not self._unsent:
             return
@@ -106,12 +117,13 @@ class ReplicaHost:
                 link.send(message)
 
     async def _respond(self, call: Callable[..., Awaitable[Any]], *arguments: Any) -> tuple[Row | None, Any]:
-        """The error or the result. Events go first, so that a replica has its own write when the commit returns."""
+        """Run a replica's call, and return its error and its result, of which at least one is None."""
         try:
             return None, await call(*arguments)
         except StorageError as error:
             return error_row(error), None
         finally:
+            # Events go before the response, so that a replica has its own write when the commit returns.
             self._publish()
 
     async def _read(self, key: Key, at: Revision) -> Row | None:

@@ -36,7 +36,7 @@ def event_of(row: Row) -> Event:
 
 
 def error_row(error: StorageError) -> Row:
-    """The errors of SQLite's store: any other becomes Unavailable."""
+    """An error as its type's name, its message, and the one attribute that its type has."""
     detail: object = None
     if isinstance(error, Conflict):
         detail = record_row(error.current)
@@ -48,6 +48,7 @@ def error_row(error: StorageError) -> Row:
 
 
 def error_of(row: Row) -> StorageError:
+    """The error of an `error_row`. Types other than Conflict, Compacted and FutureRevision become Unavailable."""
     name, message, detail = row
     error: StorageError = Unavailable()
     if name == Conflict.__name__:

@@ -13,7 +13,7 @@ from kajitori.storage.interface import Revision
 
 
 def read_mark(path: Path) -> Revision | None:
-    """None if it is missing or damaged."""
+    """The revision in the file; None if the file is missing or damaged."""
     try:
         return int(path.read_bytes())
     except (OSError, ValueError):
@@ -21,19 +21,20 @@ def read_mark(path: Path) -> Revision | None:
 
 
 def write_mark(path: Path, revision: Revision) -> None:
-    """Waits until it is on disk. Raises OSError."""
+    """Write the revision, and wait until it is on disk. Raises OSError."""
     os.truncate(path, _overwrite(path, revision))
     sync_path(path)
     sync_path(path.parent)
 
 
 def advance_mark(path: Path, revision: Revision) -> None:
-    """Leaves the flush to the kernel, and ignores errors."""
+    """Write the revision without waiting for the disk, and ignore errors."""
     with suppress(OSError):
         _overwrite(path, revision)
 
 
 def _overwrite(path: Path, revision: Revision) -> int:
+    """Write the revision in a fixed width, and return the number of bytes written."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
     try:
         return os.write(descriptor, b"%020d" % revision)

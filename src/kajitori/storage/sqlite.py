@@ -59,12 +59,12 @@ class SqliteStorage:
         self._loop = asyncio.get_running_loop()
         self._lock = FileLock(path)
         try:
-            doubted = suspicion(path).exists()
-            whole = doubted or _size_bytes(path) <= sqlite_check.AT_ONCE_BYTES
-            writer = open_writer(path, whole=whole)
-            if doubted:
+            was_damaged = suspicion(path).exists()
+            checks_all_now = was_damaged or _size_bytes(path) <= sqlite_check.AT_ONCE_BYTES
+            writer = open_writer(path, whole=checks_all_now)
+            if was_damaged:
                 suspicion(path).unlink()
-            check = None if whole else BackgroundCheck(open_reader(path))
+            check = None if checks_all_now else BackgroundCheck(open_reader(path))
             self._reader = Reader(open_reader(path))
             checkpoints = Checkpoints(writer, open_beside(path))
         except BaseException:
@@ -89,8 +89,11 @@ class SqliteStorage:
     async def open(
         cls, path: Path, *, history_revisions: int = HISTORY_REVISIONS, mark: Path | None = None
     ) -> "SqliteStorage":
-        """Commits advance the `revision_mark` in the file `mark`. Raises CannotOpen: in use by another process, of
-        another format, damaged, not writable."""
+        """Open the file, or create it.
+
+        Commits advance the `revision_mark` in the file `mark`. Raises CannotOpen: in use by another process, of another
+        format, damaged, not writable.
+        """
         return cls(path, history_revisions, mark)
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
@@ -108,7 +111,10 @@ class SqliteStorage:
         return await self._submit(Commit(change, expect))
 
     async def commit_together(self, commits: Sequence[Commit]) -> list[Revision | StorageError]:
-        """The result or the error of each commit, without a task for each. They are decided in order, one by one."""
+        """Submit several commits without a task for each, and return the revision or the error of each.
+
+        They are decided in order, one by one.
+        """
         responses: list[asyncio.Future[Revision]] = []
         with suppress(Unavailable):  # the store is closed
             for commit in commits:
@@ -154,7 +160,7 @@ class SqliteStorage:
         return True
 
     async def size_bytes(self) -> int:
-        """The file and its write-ahead log."""
+        """The size of the file and its write-ahead log."""
         return _size_bytes(self._path)
 
     async def close(self) -> None:
@@ -170,6 +176,7 @@ class SqliteStorage:
         await self._loop.run_in_executor(self._reading, self._reader.close)
         self._reading.shutdown(wait=False)
         stopped = self._submit(Stop())
+        # A writer that still waited for the background check must run once, or Stop would never get its response.
         if self._writer.ident is None:
             self._hand_over()
             self._writer.start()
@@ -193,10 +200,12 @@ class SqliteStorage:
             suspicion(self._path).write_text(found)
 
     async def _wait_for_check(self) -> None:
+        """Wait until the background check has ended. A caller that is cancelled does not cancel the check."""
         if self._check is not None and self._checking is not None:
             await asyncio.shield(self._checking)
 
     async def _read(self, query: Callable[[], T]) -> T:
+        """Run a query in the reader's thread."""
         if self._closed is not None:
             raise self._closed
         return await self._loop.run_in_executor(self._reading, self._translated, query)
@@ -219,6 +228,7 @@ class SqliteStorage:
             raise self._closed
 
     def _submit(self, request: Request) -> asyncio.Future[Revision]:
+        """Queue a request for the writer, and return the future of its outcome."""
         response: asyncio.Future[Revision] = self._loop.create_future()
         self._pending.append(response)
         if not self._gathered:
@@ -234,13 +244,15 @@ class SqliteStorage:
         self._gathered.clear()
 
     def _publish(self, outcomes: Sequence[Outcome]) -> None:
-        """Runs in the writer's thread, and hands the outcomes over to the event loop's."""
+        """Pass outcomes from the writer's thread to the event loop."""
         if not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._respond, outcomes)
 
     def _respond(self, outcomes: Sequence[Outcome]) -> None:
-        """Publishes the events first, so that a caller whose write has returned finds it in a watch and in the newest
-        revision."""
+        """Publish the events of the outcomes, then complete their requests.
+
+        In this order, a caller whose write has returned finds it in a watch and in the newest revision.
+        """
         for outcome in outcomes:
             if outcome.event is not None:
                 self._log.append(outcome.event)
@@ -256,6 +268,6 @@ class SqliteStorage:
 
 
 def _size_bytes(path: Path) -> int:
-    """The file and its write-ahead log."""
+    """The size of the file and its write-ahead log."""
     log = path.with_name(path.name + "-wal")
     return sum(file.stat().st_size for file in (path, log) if file.exists())

@@ -25,7 +25,7 @@ class BackgroundCheck:
         self._connection = connection
 
     def run(self) -> str:
-        """The fault found; "" for none, or when the check was interrupted."""
+        """Check the file, and return the fault; "" for none, or when the check was interrupted."""
         try:
             return fault(self._connection)
         except apsw.InterruptError:

@@ -17,35 +17,39 @@ PASSES = 2
 
 
 class Checkpoints:
-    """Belongs to the writer's thread. A checkpoint that fails (a full disk) is started again after the next write;
-    until one succeeds, the log grows."""
+    """Runs SQLite's checkpoints, mostly in a thread of its own.
+
+    Belongs to the writer's thread. A checkpoint that fails (a full disk) is started again after the next write; until
+    one succeeds, the log grows.
+    """
 
     def __init__(self, writer: apsw.Connection, beside: apsw.Connection, pages: int = CHECKPOINT_PAGES) -> None:
-        """`beside` is a second connection to the same file, which this object owns from now on."""
+        """Take over the writer's checkpoints. `beside` is a second connection to the file, which this object owns."""
         self._writer = writer
         self._beside = beside
         self._pages = pages
         self._log_pages = 0
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="store-checkpoint")
-        self._carrying: Future[None] | None = None
+        self._copying: Future[None] | None = None
         beside.wal_autocheckpoint(0)
         writer.set_wal_hook(self._committed)
 
     def _committed(self, _connection: apsw.Connection, _database: str, log_pages: int) -> int:
+        """Note the length of the log. SQLite calls this after each commit, in place of its own checkpoint."""
         self._log_pages = log_pages
         return apsw.SQLITE_OK
 
     def after_commit(self) -> None:
         """Do the next step if there is one: start a checkpoint, or finish one after the other thread has done its
         part."""
-        if self._carrying is None:
+        if self._copying is None:
             if self._log_pages >= self._pages:
-                self._carrying = self._thread.submit(self._carry)
-        elif self._carrying.done():
-            self._carrying = None
+                self._copying = self._thread.submit(self._copy_log)
+        elif self._copying.done():
+            self._copying = None
             _checkpoint(self._writer)
 
-    def _carry(self) -> None:
+    def _copy_log(self) -> None:
         for _ in range(PASSES):
             _checkpoint(self._beside)
 

@@ -1,7 +1,7 @@
 """Compacts old revisions in two phases: they become unreadable at once, and their rows and pages are deleted
 incrementally.
 
-`oldest` is the first half; `swept` says how far the second has come. A step is a short transaction between those of the
+Reads reach back to `oldest`; rows are deleted up to `swept`. A step is a short transaction between those of the
 writers, so that no write waits for more than a few milliseconds, however much there is to forget. Steps are not synced:
 no caller relies on them, a lost one is repeated, and the next write's sync comes after them in the same log.
 """
@@ -20,7 +20,10 @@ STEP_PAGES = 200
 
 
 class Compaction:
-    """Belongs to the writer's thread and connection. Every method may raise apsw.Error, and has then done nothing."""
+    """Makes old revisions unreadable, and deletes their rows in steps.
+
+    Belongs to the writer's thread and connection. Every method may raise apsw.Error, and has then done nothing.
+    """
 
     def __init__(self, connection: apsw.Connection, history_revisions: int) -> None:
         self._connection = connection
@@ -32,6 +35,7 @@ class Compaction:
 
     @property
     def pending(self) -> bool:
+        """Whether a step has work to do: rows to delete, or free pages to give back."""
         return self._swept < self.oldest or self._has_surplus
 
     def bound(self, newest: Revision) -> None:
@@ -46,6 +50,7 @@ class Compaction:
             self.oldest = before
 
     def step(self) -> None:
+        """Delete some rows and give back some free pages, without waiting for the disk."""
         self._connection.execute("PRAGMA synchronous = NORMAL")
         try:
             self._step()

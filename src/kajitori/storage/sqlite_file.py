@@ -49,7 +49,7 @@ class FileLock:
     """Keeps a second process from opening the store. The kernel releases the lock however this process ends."""
 
     def __init__(self, path: Path) -> None:
-        """Raises CannotOpen, naming the holder."""
+        """Take the lock. Raises CannotOpen, with the ID of the process that holds it."""
         self._path = path.with_name(path.name + ".lock")
         self._file = _open_lock(self._path)
         try:
@@ -95,6 +95,7 @@ def open_writer(path: Path, *, whole: bool = True) -> apsw.Connection:
             with connection:
                 connection.execute(_SCHEMA)
         _check_format(path, connection)
+        # Without checksums, a read could not notice damage before the background check has found it.
         _check_structure(path, connection, whole=whole or _lacks_checksums(connection))
         if _lacks_checksums(connection):
             connection.execute("ALTER TABLE history ADD COLUMN checksum INTEGER")
@@ -131,12 +132,15 @@ def skip_revisions(path: Path, count: int, at_least: Revision) -> None:
 
 
 def set_revision(connection: apsw.Connection, revision: Revision) -> None:
-    """Earlier ones count as compacted."""
+    """Set the store's newest revision. Earlier ones count as compacted."""
     connection.execute("UPDATE meta SET value = ? WHERE name IN ('revision', 'oldest')", (revision,))
 
 
 def empty_log(connection: apsw.Connection) -> None:
-    """For a file that is moved without its write-ahead log. Closing also empties the log, but ignores a full disk."""
+    """Move the write-ahead log into the file, so that the file can be moved alone.
+
+    Closing the connection does that too, but ignores a full disk.
+    """
     connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_TRUNCATE)
 
 
@@ -177,6 +181,7 @@ def _lacks_checksums(connection: apsw.Connection) -> bool:
 
 
 def damaged(path: Path, found: str) -> str:
+    """The message for a file in which this fault was found."""
     return f"{path}: {_explain(apsw.CorruptError(found))}"
 
 
@@ -191,7 +196,7 @@ def checksum(revision: Revision, key: Key, value: bytes | None) -> int:
 
 
 def verify(revision: Revision, key: Key, value: bytes | None, stored: int | None) -> None:
-    """Raises apsw.CorruptError."""
+    """Raise apsw.CorruptError if a row does not match its `stored` checksum. A row without one passes."""
     if stored is not None and stored != checksum(revision, key, value):
         raise apsw.CorruptError(f"{key} at revision {revision} does not match its checksum")
 

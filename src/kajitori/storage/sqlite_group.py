@@ -31,7 +31,7 @@ _COLUMNS = 6
 
 
 class GroupStatements:
-    """Belongs to the connection that writes."""
+    """Reads and writes the records of a group of commits. Belongs to the connection that writes."""
 
     def __init__(self, connection: apsw.Connection) -> None:
         self._connection = connection
@@ -40,13 +40,13 @@ class GroupStatements:
 
     def current(self, keys: Sequence[Key]) -> dict[Key, Record]:
         """The records that exist at these keys, by key."""
-        rows = _rows(len(keys))
+        rows = _padded_size(len(keys))
         found = self._connection.execute(_select(rows), (*keys, *(None,) * (rows - len(keys))))
         return {row[0]: record_of(*row) for row in found}
 
     def store(self, events: Sequence[Event]) -> None:
         """Store all of the events or, when this raises, none."""
-        rows = _rows(len(events))
+        rows = _padded_size(len(events))
         values: list[object] = []
         for event in events:
             revision, key, record = event.revision, event.key, event.record
@@ -57,8 +57,11 @@ class GroupStatements:
         self._connection.execute(_insert(rows), values)
 
 
-def _rows(count: int) -> int:
-    """Groups are padded with empty rows to a power of two, so that a few prepared statements serve all sizes."""
+def _padded_size(count: int) -> int:
+    """The number of rows for a group of this size: the next power of two.
+
+    Groups are padded with empty rows, so that a few prepared statements serve all sizes.
+    """
     return 1 << (count - 1).bit_length()
 
 

@@ -47,7 +47,7 @@ ORDER BY h.revision LIMIT :limit
 
 
 class Reader:
-    """Used by one thread at a time."""
+    """Reads records and events from the file. Used by one thread at a time."""
 
     def __init__(self, connection: apsw.Connection) -> None:
         self._connection = connection
@@ -67,13 +67,13 @@ class Reader:
                 "first": max(prefix, start),
                 "end": prefix_end(prefix),
                 "at": revision,
-                "limit": limit + 1 if limit else -1,
+                "limit": limit + 1 if limit else -1,  # one more row shows whether another page follows
             }
-            now = revision == newest
-            found = [record_of(*row) for row in self._connection.execute(_NOW if now else _AT, values)]
+            is_newest = revision == newest
+            found = [record_of(*row) for row in self._connection.execute(_NOW if is_newest else _AT, values)]
             if not limit or len(found) <= limit:
                 return Page(tuple(found), revision)
-            ((total,),) = self._connection.execute(_COUNT_NOW if now else _COUNT_AT, values)
+            ((total,),) = self._connection.execute(_COUNT_NOW if is_newest else _COUNT_AT, values)
             return Page(tuple(found[:limit]), revision, True, total - limit)
 
     def events(self, prefix: Key, after: Revision) -> tuple[Sequence[Event], Revision]:
@@ -104,7 +104,7 @@ class Reader:
 
 
 def record_of(key: Key, value: bytes | None, created: Revision, revision: Revision, stored: int | None) -> Record:
-    """Raises apsw.CorruptError."""
+    """The record of a row, verified by its `stored` checksum. Raises apsw.CorruptError."""
     if value is None:
         raise apsw.CorruptError(f"{key} at revision {revision} is missing")
     verify(revision, key, value, stored)

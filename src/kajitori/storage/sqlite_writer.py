@@ -58,12 +58,16 @@ UNMARKED_MAX = 1_000
 
 @dataclass(slots=True)
 class Commit:
+    """A request to write one change, with the arguments of `Storage.commit`."""
+
     change: Change
     expect: Revision | None
 
 
 @dataclass(frozen=True, slots=True)
 class Compact:
+    """A request to compact the revisions before this one."""
+
     before: Revision
 
 
@@ -76,7 +80,7 @@ class Outcome:
 
 
 class Stop:
-    """Finish the requests made before, then end."""
+    """A request to finish the earlier ones, and then to end the thread."""
 
 
 Request = Commit | Compact | Stop
@@ -85,7 +89,10 @@ Publish = Callable[[Sequence[Outcome]], None]
 
 
 class Writer(threading.Thread):
-    """`submit` may be called from any thread; the caller limits the number of unanswered requests."""
+    """The one thread that writes to the file.
+
+    `submit` may be called from any thread; the caller limits the number of unanswered requests.
+    """
 
     def __init__(
         self,
@@ -96,7 +103,10 @@ class Writer(threading.Thread):
         checkpoints: Checkpoints | None = None,
         mark: Path | None = None,
     ) -> None:
-        """Without `checkpoints` SQLite makes its own, which block the writes. `mark` is a `revision_mark`."""
+        """Make the thread, without starting it.
+
+        Without `checkpoints`, SQLite makes its own, which block the writes. `mark` is the file of a `revision_mark`.
+        """
         super().__init__(name="store-writer", daemon=True)
         self._path = path
         self._connection = connection
@@ -115,6 +125,7 @@ class Writer(threading.Thread):
         self._queue.put(request)
 
     def run(self) -> None:
+        """Process one group of requests after another, until a Stop."""
         while True:
             began_s = time.monotonic()
             group = self._next_group()
@@ -124,7 +135,8 @@ class Writer(threading.Thread):
             rest = group[len(commits) :]
             if commits:
                 self._publish(self._commit(commits))
-            self._advance_mark(0 if rest or self._queue.empty() else UNMARKED_MAX)
+            more_writes_wait = not rest and not self._queue.empty()
+            self._advance_mark(UNMARKED_MAX if more_writes_wait else 0)
             for request in rest:
                 if isinstance(request, Compact):
                     self._publish([self._compact(request.before)])
@@ -139,6 +151,7 @@ class Writer(threading.Thread):
             self._compact_step(len(commits), quiet=not group)
 
     def _advance_mark(self, lag_max: int) -> None:
+        """Update the revision mark if it is more than `lag_max` revisions behind."""
         if self._mark is not None and self.newest - self._marked > lag_max:
             advance_mark(self._mark, self.newest)
             self._marked = self.newest
@@ -152,6 +165,7 @@ class Writer(threading.Thread):
         """The waiting commits, up to GROUP_MAX. A request of another type ends the group as its last member. Empty when
         there is time for compaction."""
         try:
+            # After a failed step, wait for a request: on a full disk the thread would otherwise retry without end.
             pending = self._compaction.pending and not self._compaction_failed
             group = [self._queue.get(timeout=QUIET_S if pending else None)]
         except queue.Empty:
@@ -164,6 +178,7 @@ class Writer(threading.Thread):
         return group
 
     def _commit(self, commits: Sequence[Commit]) -> list[Outcome]:
+        """Decide the commits in order, and store their changes in one transaction. Returns an outcome for each."""
         newest = self.newest
         try:
             with unavailable(self._path):
@@ -182,18 +197,22 @@ class Writer(threading.Thread):
         return outcomes
 
     def _decide(self, commit: Commit, current: dict[Key, Record]) -> Outcome:
-        """The outcome of one commit, given the records that exist; updates them and `newest` as if it were stored."""
+        """Decide the outcome of one commit: a conflict, or its new revision. The caller then stores the whole group.
+
+        `current` has the existing records. It and `self.newest`, the store's revision, are updated for the next commit.
+        """
         change = commit.change
         key = change.key
         before = current.get(key)
-        if commit.expect is not None and commit.expect != (ABSENT if before is None else before.modified):
+        current_revision = ABSENT if before is None else before.modified
+        if commit.expect is not None and commit.expect != current_revision:
             return Outcome(Conflict(key, before))
         if isinstance(change, Put):
             revision = self.newest + 1
             record = Record(key, change.value, before.created if before else revision, revision)
             event = Event(key, revision, record, before, change.note)
             current[key] = record
-        elif before is None:
+        elif before is None:  # deleting a key that does not exist changes nothing
             return Outcome(self.newest)
         else:
             revision = self.newest + 1

@@ -158,7 +158,7 @@ def one_by_one(server: ApiServer, resource: Resource, body: bytes, count: int, s
         obj = stages("decode and conform", decode_object, resource, context, validation)
         if resource.default is not None:
             stages("defaults", resource.default, obj)
-        stages("managed fields", creating._track, backend, resource, obj, "bench")
+        stages("managed fields", creating._record_manager, backend, resource, obj, "bench")
         asked = AdmissionRequest(USER, Operation.CREATE, resource, NAMESPACE, "", obj)
         stages("admission, mutating", lambda request: at_once(admit_mutating(backend, request)), asked)
         stages("name, metadata, status", creating.prepare, backend, resource, obj, NAMESPACE)

@@ -174,7 +174,7 @@ class Objects(Protocol):
 
     @property
     def has_other_writers(self) -> bool:
-        """Whether other servers or other processes of this server do."""
+        """Whether another server, or another process of this server, writes to the store."""
 
     async def caught_up(self) -> None:
         """Wait until memory has everything that is stored now."""

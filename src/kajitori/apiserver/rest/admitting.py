@@ -7,14 +7,14 @@ from kajitori.apiserver.rest.metadata_repair import deduplicate_owners, repair_m
 
 
 async def admit_mutating(backend: Backend, request: AdmissionRequest) -> Object:
-    """The request must have an object. Returns it as the plugins left it."""
+    """Run the mutating plugins on the request's object, and return it as they left it."""
     assert request.object is not None
-    owned = request.object["metadata"].get("managedFields")
+    managed_fields = request.object["metadata"].get("managedFields")
     for plugin in backend.admission:
         await plugin.mutate(request)
     deduplicate_owners(request.object, request.warnings, admitted=True)
     if request.rounds is not None:  # webhooks and policies may have changed anything
-        repair_managed_fields(request, owned)
+        repair_managed_fields(request, managed_fields)
     return request.object
 
 

@@ -12,7 +12,7 @@ from kajitori.apiserver.requests.types import RequestContext
 def record_audit_body(
     resource: Resource, context: RequestContext, obj: Object, default: Callable[[Object], None] | None = None
 ) -> None:
-    """`obj` does not change."""
+    """Log the request's object, with its defaults, if the request is audited. `obj` does not change."""
     trail = context.request.trail
     if trail is None:
         return

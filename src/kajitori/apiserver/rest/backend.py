@@ -30,13 +30,15 @@ HookTable = Mapping[tuple[str, str], Sequence[RestHooks]]
 
 @dataclass(slots=True)
 class Backend:
+    """The dependencies of every verb: the store, the watch cache, admission, hooks and the clock."""
+
     storage: Storage
     cache: WatchCache
     registry: Registry
     clock: Clock
     rng: random.Random = field(default_factory=BlockRandom)
     authorizer: Authorizer | None = None
-    """Decides when a request turns out to need a further right; None allows everything."""
+    """Decides when a request turns out to need a further permission; None allows everything."""
     admission: Sequence[AdmissionPlugin] = ()
     hooks: HookTable = field(default_factory=dict)
     stale: Collection[str] = ()
@@ -118,7 +120,7 @@ def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) ->
 
 
 def cached(backend: Backend, resource: Resource, namespace: str, name: str) -> Current | None:
-    """From memory, possibly a moment old."""
+    """The object's state in the watch cache, which may be a moment old; None if it is not there."""
     key = f"{namespace}/{name}" if resource.namespaced else name
     entry = backend.cache.kind(resource).get(key)
     if entry is None:
@@ -127,14 +129,16 @@ def cached(backend: Backend, resource: Resource, namespace: str, name: str) -> C
 
 
 async def newest(backend: Backend, resource: Resource, namespace: str, name: str) -> Current | None:
-    """From the store itself."""
+    """The object's state in the store itself; None if it does not exist."""
     record = await backend.storage.read(key_in_store(resource, namespace, name))
     return Current(with_revision(record.value, record.modified), record.modified) if record is not None else None
 
 
 async def confirm(backend: Backend, resource: Resource, namespace: str, name: str, revision: int) -> None:
-    """Prove that this revision is the newest when nothing is written, because no compare-and-swap does. Raises the
-    store's Conflict."""
+    """Raise the store's Conflict unless `revision` is the object's newest.
+
+    A request that writes nothing has no compare-and-swap, and could otherwise succeed on a stale cached state.
+    """
     if backend.cache.is_caught_up:
         now = cached(backend, resource, namespace, name)
         if now is not None and now.revision == revision:

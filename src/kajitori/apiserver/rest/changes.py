@@ -25,19 +25,22 @@ class Facade:
     before: Callable[[Object], Object]
 
     def show_sent(self, request: AdmissionRequest, old: Object) -> None:
-        """Mutating admission sees the document that was sent."""
+        """Put the document that was sent into the request, for mutating admission."""
         request.document, request.object, request.old = self.kind, self.sent(), self.before(old)
 
     def show_result(self, request: AdmissionRequest, new: Object, old: Object) -> None:
-        """Validating admission sees the document that will be."""
+        """Put the document for the resulting object into the request, for validating admission."""
         request.object, request.old = self.show(new), self.show(old)
 
 
 @dataclass(slots=True)
 class Change:
-    """`edit` turns the current object (a private copy, with its resourceVersion) into the wanted one. It is pure,
-    because large objects are edited in another thread, and raises StatusError. `manager` owns the changed fields; None
-    where `edit` records the owners itself."""
+    """The change that an update or a patch makes to an object.
+
+    `edit` turns the current object (a private copy, with its resourceVersion) into the wanted one. It is pure, because
+    large objects are edited in another thread, and raises StatusError. `manager` owns the changed fields; None where
+    `edit` records the owners itself.
+    """
 
     edit: Callable[[Object], Object]
     options: WriteOptions

@@ -17,14 +17,18 @@ _INT64 = range(-(2**63), 2**63)
 
 
 class Position(NamedTuple):
-    """`start` is the lowest key that the next page may have: `<namespace>/<name>`, or `<name>` in a list of one
-    namespace. A revision below 0 (upstream's "inconsistent continuation") reads the newest."""
+    """Where the next page of a list begins.
+
+    `start` is the lowest key that the next page may have: `<namespace>/<name>`, or `<name>` in a list of one namespace.
+    A revision below 0 (upstream's "inconsistent continuation") reads the newest.
+    """
 
     revision: int
     start: str
 
     @classmethod
     def behind(cls, key: str, revision: int) -> "Position":
+        """The position just after a key."""
         return cls(revision, f"{key}\0")
 
 
@@ -34,7 +38,7 @@ def encode_token(position: Position) -> str:
 
 
 def decode_token(token: str) -> Position:
-    """Raises BadRequest in the words of upstream, which reads the document into a struct."""
+    """The position in a continue token. Raises BadRequest, with upstream's messages."""
     token = token.replace("\r", "").replace("\n", "")
     if (wrong := _ALPHABET.match(token).end()) < len(token):  # type: ignore[union-attr]
         raise _invalid(f"illegal base64 data at input byte {wrong}")

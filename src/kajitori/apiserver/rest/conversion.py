@@ -42,7 +42,7 @@ async def shown_value(resource: Resource, value: bytes, revision: int) -> bytes:
 
 
 def same_document(value: bytes, current: Current) -> bool:
-    """Compare documents, not bytes: a webhook may write fields in another order every time."""
+    """Whether `value` is the stored document, also if a webhook has written its fields in another order."""
     return with_revision(value, current.revision) == current.body or bool(
         orjson.loads(with_revision(value, current.revision)) == orjson.loads(current.body)
     )

@@ -49,7 +49,7 @@ def _parse(line: bytes) -> _Event:
 
 
 class ConvertingWatch(Sink):
-    """A `Source` over another whose lines are `framed`, and the `Sink` of that one."""
+    """Takes `framed` events from an inner watch, converts them, and writes them to the connection."""
 
     def __init__(
         self,
@@ -67,8 +67,8 @@ class ConvertingWatch(Sink):
         self._task: asyncio.Task[None] | None = None
         self._lines: deque[bytes] = deque()
         self._ended = False
-        self._news = asyncio.Event()
-        self._room = asyncio.Event()
+        self._lines_changed = asyncio.Event()
+        self._sink_writable = asyncio.Event()
 
     def over(self, inner: Source) -> "ConvertingWatch":
         self._inner = inner
@@ -83,7 +83,7 @@ class ConvertingWatch(Sink):
         self._inner.start(self)
 
     def resume(self) -> None:
-        self._room.set()
+        self._sink_writable.set()
 
     def stop(self) -> None:
         if self._inner is not None:
@@ -99,11 +99,11 @@ class ConvertingWatch(Sink):
 
     def write(self, chunk: bytes) -> None:
         self._lines.append(chunk)
-        self._news.set()
+        self._lines_changed.set()
 
     def end(self) -> None:
         self._ended = True
-        self._news.set()
+        self._lines_changed.set()
 
     # converting
 
@@ -120,22 +120,24 @@ class ConvertingWatch(Sink):
         sink.end()
 
     async def _pump(self, sink: Sink, inner: Source) -> None:
+        """Convert and send batches of lines, until the inner watch has ended and none is left."""
         while self._lines or not self._ended:
             if not self._lines:
-                self._news.clear()
-                await self._news.wait()
+                self._lines_changed.clear()
+                await self._lines_changed.wait()
                 continue
             batch = list(self._lines)
             self._lines.clear()
             inner.resume()
             for line in await self._converted(batch):
                 while not sink.writable:
-                    self._room.clear()
-                    await self._room.wait()
+                    self._sink_writable.clear()
+                    await self._sink_writable.wait()
                 sink.write(line)
 
     async def _converted(self, batch: list[bytes]) -> list[bytes]:
         """The lines to send. Events of objects that the client's selector does not match are left out."""
+        # Bookmarks and errors are plain JSON. All objects of the batch are converted in one call.
         parsed = [None if line.startswith(b"{") else _parse(line) for line in batch]
         needed = [body for event in parsed if event is not None for body in self._needed(event)]
         shown = iter(await conversion.in_version(self._resource, needed))
@@ -150,9 +152,11 @@ class ConvertingWatch(Sink):
         return lines
 
     def _needed(self, event: _Event) -> list[bytes]:
+        """The objects to convert for an event: its own, and the earlier one if a field selector needs it."""
         return [event.body] if self._fields.empty or not event.before else [event.body, event.before]
 
     def _line(self, event: _Event, bodies: list[bytes]) -> bytes | None:
+        """The line for an event, given the converted objects of `_needed`; None if the selector excludes it."""
         type, body = event.type, bodies[0]
         if not self._fields.empty:
             holds = conversion.matches(self._resource, self._fields, body)

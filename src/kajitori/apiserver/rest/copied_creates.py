@@ -15,7 +15,7 @@ from kajitori.kit.randomness import new_uid
 
 
 def create_or_copy(backend: Backend, context: RequestContext) -> Awaitable[bytes]:
-    """The response's bytes (201)."""
+    """Create the request's object, as a copy of an earlier create if possible. Returns the response's body."""
     resource = context.resource
     assert resource is not None
     if (original := backend.copies.original(context)) is not None:
@@ -26,13 +26,14 @@ def create_or_copy(backend: Backend, context: RequestContext) -> Awaitable[bytes
 def _learn_and_store(
     since: int, backend: Backend, request: AdmissionRequest, context: RequestContext
 ) -> Awaitable[bytes]:
+    """Store an admitted object, and offer it as the original for later equal requests."""
     if request.has_generated_name and not backend.hooks_of(request.resource):
         backend.copies.learn(context, request, backend.admission, backend.cache, since)
     return store_admitted(backend, request, context)
 
 
 async def _create_copy(backend: Backend, resource: Resource, context: RequestContext, original: Original) -> bytes:
-    """Only what `Original` leaves open is done again. Its kind has no hooks."""
+    """Create a copy of `original` with a new name, uid and time, without decoding and validating again."""
     uid, now = new_uid(backend.rng), timestamp(backend.clock.now())
     namespace = context.namespace if resource.namespaced else ""
     base = original.object["metadata"]["generateName"]

@@ -19,14 +19,14 @@ from kajitori.apiserver.watch_cache.kind_cache import KindCache
 from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 
-_changed = attrgetter("revision")
+_last_change = attrgetter("revision")
 _ENTRIES_MAX, _BYTES_MAX = 512, 8192
 
 _Key = tuple[Resource | None, str, str, str, str, bytes]
 
 
 def _key(context: RequestContext) -> _Key | None:
-    """All that a request says about the object and its manager; None if it is audited, or too long to be kept."""
+    """Everything that a request says about the object and its manager; None if it is audited or too large."""
     if context.request.trail is not None:
         return None
     headers = context.headers
@@ -49,9 +49,10 @@ class Original(NamedTuple):
     since: int
 
     def holds_for(self, user: User) -> bool:
+        """Whether this user may get a copy: it is the same user, and no kind that admission read has changed."""
         if self.user is not user and self.user != user:
             return False
-        return max(map(_changed, self.rests_on), default=0) <= self.since
+        return max(map(_last_change, self.rests_on), default=0) <= self.since
 
     def value(self, name: str, uid: str, now: str) -> bytes:
         """The bytes to store for a copy."""
@@ -66,7 +67,7 @@ class Original(NamedTuple):
 
 
 class Copies:
-    """The memory. Requests that are audited take the long way, because the audit log shows each step."""
+    """The outcomes of recent creates. Audited requests get no copy, because the audit log shows each step."""
 
     def __init__(self) -> None:
         self._originals: BoundedCache[_Key, Original] = BoundedCache(
@@ -114,12 +115,15 @@ class Copies:
 
 
 def _can_repeat(plugin: AdmissionPlugin) -> TypeGuard[RepeatingPlugin]:
-    """The same as `isinstance`, which takes 40 us for a protocol in Python 3.11."""
+    """Whether the plugin is a RepeatingPlugin. `isinstance` would take 40 us for a protocol in Python 3.11."""
     return issubclass(type(plugin), RepeatingPlugin)
 
 
 def _template(value: bytes, metadata: Object) -> bytes | None:
-    """The document with places for a name, a uid and a time; None if one of them stands elsewhere, too."""
+    """The document as a `%` template with placeholders for the name, the uid and the time.
+
+    None if one of these values also occurs elsewhere in it, where a copy must not replace it.
+    """
     name, uid, now = (metadata[field].encode() for field in ("name", "uid", "creationTimestamp"))
     owned = metadata.get("managedFields") or ()
     if not all(entry.get("time") == metadata["creationTimestamp"] for entry in owned):

@@ -1,4 +1,4 @@
-"""An update or an apply that finds no object creates one, and for that its user needs the right to create."""
+"""An update or an apply that finds no object creates one, and for that its user needs the create permission."""
 
 from dataclasses import replace
 
@@ -9,7 +9,7 @@ from kajitori.apiserver.rest.backend import Backend
 
 
 async def authorize_create(backend: Backend, context: RequestContext) -> None:
-    """Check the right to create, unless the request was authorized as a create. Raises Forbidden."""
+    """Check the create permission, unless the request was authorized as a create. Raises Forbidden."""
     if context.attributes.verb == "create" or backend.authorizer is None:
         return
     asked = replace(context.attributes, verb="create", label_selector="", field_selector="")

@@ -62,8 +62,10 @@ async def create_object(
     options: WriteOptions,
     manager: str | None,
 ) -> bytes:
-    """`manager` owns the fields of the object; None where it brings its managedFields. A request that came as an update
-    or a patch needs the right to create as well. Raises Forbidden."""
+    """Create an object for an update or an apply that found none. Raises Forbidden without the permission.
+
+    `manager` owns the fields of the object; None if the object brings its managedFields.
+    """
     await _apply_defaults(backend, resource, obj, context)
     if manager is not None:
         await _update_managed_fields(backend, resource, obj, context, manager)
@@ -104,7 +106,9 @@ async def _update_managed_fields(
     backend: Backend, resource: Resource, obj: Object, context: RequestContext, manager: str
 ) -> None:
     deduplicate_owners(obj, context.warnings, admitted=False)
-    await backend.offloader.run(len(context.body) + resource.weight_bytes, _track, backend, resource, obj, manager)
+    await backend.offloader.run(
+        len(context.body) + resource.weight_bytes, _record_manager, backend, resource, obj, manager
+    )
 
 
 def _admission_request(
@@ -129,24 +133,35 @@ def _admission_request(
 async def _validate(backend: Backend, request: AdmissionRequest, obj: Object, context: RequestContext) -> None:
     """Complete the mutated object, validate it, put it into the request, and run validating admission."""
     resource, namespace = request.resource, request.namespace
-    check_namespace(resource, obj["metadata"], namespace)  # admission may have changed the namespace
-    revision = obj["metadata"].pop("resourceVersion", None) or "0"
+    check_namespace(resource, obj["metadata"], namespace)  # mutating admission may have changed the namespace
+    sent_resource_version = obj["metadata"].pop("resourceVersion", None)
     if not request.name:
-        request.has_generated_name = _needs_name(obj)
-    prepare(backend, resource, obj, namespace)
-    await backend.offloader.attempt(len(context.body) + resource.weight_bytes, check, resource, obj, context)
+        request.has_generated_name = _needs_name(obj)  # it has a generateName, and no name
+    prepare(backend, resource, obj, namespace)  # fills in the uid, the creation time and a generated name
+    await _validate_fields(backend, resource, obj, context)
     if resource.warnings is not None:
         context.warnings += resource.warnings(obj, None)
     request.object = obj
     if request.has_generated_name or not request.name:
         request.name = obj["metadata"]["name"]
-    await authorize_create(backend, context)
+    await authorize_create(backend, context)  # an update or an apply that creates needs that permission too
     await admit_validating(backend, request)
-    if unsigned(revision):  # upstream's store rejects it, after all other checks
+    _reject_resource_version(sent_resource_version)  # last, because upstream reports all other errors first
+
+
+async def _validate_fields(backend: Backend, resource: Resource, obj: Object, context: RequestContext) -> None:
+    """Run `check`, in another thread if the object is large or slow to validate. Raises Invalid."""
+    await backend.offloader.attempt(len(context.body) + resource.weight_bytes, check, resource, obj, context)
+
+
+def _reject_resource_version(sent: str | None) -> None:
+    """Reject a new object that came with a resourceVersion. Zero, and text that is no number, count as none."""
+    if sent and unsigned(sent):
         raise StatusError("resourceVersion should not be set on objects to be created")
 
 
 async def store_admitted(backend: Backend, request: AdmissionRequest, context: RequestContext) -> bytes:
+    """Store the object of a request that has passed admission, and return the response's body."""
     obj = request.object
     assert obj is not None, "a create has an object"
     origin = context.origin(request.rounds)
@@ -154,9 +169,11 @@ async def store_admitted(backend: Backend, request: AdmissionRequest, context: R
     return await store(backend, request.resource, obj, write)
 
 
-def _track(backend: Backend, resource: Resource, obj: Object, manager: str) -> None:
-    """The client owns the fields that it sent and their defaults. Fields that admission and the server add have no
-    owner."""
+def _record_manager(backend: Backend, resource: Resource, obj: Object, manager: str) -> None:
+    """Record the client as the manager of the fields that it sent, and of their defaults.
+
+    Fields that admission and the server add later have no owner.
+    """
     obj["metadata"].pop("managedFields", None)
     if not backend.tracks_fields or (resource.schema is not None and untyped(resource, obj)):
         return
@@ -165,7 +182,7 @@ def _track(backend: Backend, resource: Resource, obj: Object, manager: str) -> N
 
 def prepare(backend: Backend, resource: Resource, obj: Object, namespace: str) -> None:
     """Fill in what only the server knows of a new object. The name comes first: a kind may derive fields from it."""
-    owned = obj["metadata"].get("managedFields")
+    managers = obj["metadata"].get("managedFields")
     obj["metadata"] = object_meta.fill_in(
         obj["metadata"], namespace, new_uid(backend.rng), timestamp(backend.clock.now())
     )
@@ -184,8 +201,8 @@ def prepare(backend: Backend, resource: Resource, obj: Object, namespace: str) -
         hook.prepare(obj, None)
     if resource.counts_generation:
         obj["metadata"]["generation"] = 1
-    if owned:
-        obj["metadata"]["managedFields"] = owned
+    if managers:
+        obj["metadata"]["managedFields"] = managers
 
 
 def _needs_name(obj: Object) -> bool:
@@ -193,7 +210,10 @@ def _needs_name(obj: Object) -> bool:
 
 
 def check(resource: Resource, obj: Object, context: RequestContext | None = None) -> None:
-    """`context` is of the request that brought the object. Raises Invalid."""
+    """Validate a new object's metadata and the rules of its kind. Raises Invalid.
+
+    With the request's `context`, an error shows empty values as the client sent them.
+    """
     errors = object_meta.validate(resource, obj["metadata"])
     if resource.validate is not None:
         errors += resource.validate(obj)
@@ -210,8 +230,10 @@ def _taken(resource: Resource, name: str, record: Record | None) -> AlreadyExist
 
 
 async def retry_generated_name(resource: Resource, obj: Object, attempt: Callable[[Object], Awaitable[bytes]]) -> bytes:
-    """`attempt` prepares, validates and stores the object. If its generated name is taken, it gets the object again as
-    it was, so that nothing keeps the old name. Raises AlreadyExists."""
+    """Call `attempt`, which prepares, validates and stores the object, and repeat it if a generated name is taken.
+
+    Each retry gets a copy of the object as it was before, so that no field keeps the old name. Raises AlreadyExists.
+    """
     if not _needs_name(obj):
         return await attempt(obj)
     unnamed = orjson.dumps(obj)
@@ -219,7 +241,7 @@ async def retry_generated_name(resource: Resource, obj: Object, attempt: Callabl
 
 
 async def until_name_is_free(resource: Resource, attempt: Callable[[bool], Awaitable[bytes]]) -> bytes:
-    """`attempt` takes whether it is a retry. Raises AlreadyExists."""
+    """Call `attempt(is_retry)` until its name is free, at most `NAME_ATTEMPTS` times. Raises AlreadyExists."""
     details: Object = {}
     for number in range(NAME_ATTEMPTS):
         try:
@@ -242,7 +264,7 @@ async def commit(
     origin: Origin | None,
     replaces: int = ABSENT,
 ) -> int:
-    """The revision of the new record. Raises AlreadyExists."""
+    """Write a new object's bytes to the store, and return the revision. Raises AlreadyExists."""
     try:
         return await put(backend, key_in_store(resource, namespace, name), value, replaces, origin)
     except Conflict as conflict:
@@ -253,11 +275,11 @@ async def store(backend: Backend, resource: Resource, obj: Object, write: WriteC
     """Run the hooks and commit. Raises AlreadyExists."""
     metadata = obj["metadata"]
     hooks = backend.hooks_of(resource)
-    ready = 0
+    hooks_begun = 0
     committed = False
     try:
         for hook in hooks:
-            ready += 1
+            hooks_begun += 1
             await hook.before_create(obj, write)
         converts = resource.conversion is not None
         value = await conversion.value_to_store(resource, obj) if converts else stored_bytes(resource, obj)
@@ -269,12 +291,12 @@ async def store(backend: Backend, resource: Resource, obj: Object, write: WriteC
             shown = (
                 await conversion.shown_value(resource, value, 0) if converts else shown_bytes(resource, value, 0, obj)
             )
-            return shown.replace(b'"resourceVersion":"0",', b"", 1)
+            return shown.replace(b'"resourceVersion":"0",', b"", 1)  # nothing was stored, so there is none
         revision = await commit(backend, resource, namespace, metadata["name"], value, write.origin, write.replaces)
         committed = True
     finally:
-        if not committed:
-            for hook in hooks[:ready]:
+        if not committed:  # also after a dry run: what a hook has reserved, such as a cluster IP, would leak
+            for hook in hooks[:hooks_begun]:
                 hook.rollback(obj)
     for hook in hooks:
         hook.after_create(obj)

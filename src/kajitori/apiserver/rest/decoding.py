@@ -36,29 +36,29 @@ def decode_object(resource: Resource, context: RequestContext, validation: str, 
 
         repeated = repeated_keys(context.body) if validation != IGNORE else []
         document = in_key_order(document)
-    if resource.schema is not None and context.attributes.subresource == "status" and _says_type(document):
+    if resource.schema is not None and context.attributes.subresource == "status" and _has_kind(document):
         document["kind"] = resource.kind  # the endpoint takes the status alone, whatever the kind
     obj = check_kind(resource, document, context.body)
     conform_object(resource, obj, validation, context.warnings, Repeated(duplicates, repeated, context.body), stored)
     return obj
 
 
-def _says_type(document: Any) -> bool:
+def _has_kind(document: Any) -> bool:
     return isinstance(document, dict) and isinstance(document.get("kind"), str) and document["kind"] != ""
 
 
 def in_key_order(document: Any) -> Any:
-    """Sort the keys: upstream turns YAML into JSON first, and its errors follow the order of names."""
+    """The document with its keys sorted, so that errors come in upstream's order: it turns YAML into JSON."""
     if isinstance(document, dict):
         return {key: in_key_order(document[key]) for key in sorted(document)}
     return [in_key_order(item) for item in document] if isinstance(document, list) else document
 
 
 def shown_as_sent(errors: list[FieldError], context: RequestContext) -> list[FieldError]:
-    """Show the empty lists and maps that the client sent, which decoding has dropped, as they were sent."""
+    """The errors with empty lists and maps shown as the client sent them. Decoding has dropped those."""
     media = context.headers.get("content-type", "").partition(";")[0].strip().lower()
     if media.startswith("application/") and media.endswith(("-patch+json", "-patch+yaml")):
-        media = "application/" + media[-4:]
+        media = "application/" + media.rpartition("+")[2]
     try:
         document = decode_body(context.body, media)
     except (Malformed, StatusError):
@@ -163,7 +163,8 @@ def conform_object(
     unknown = conform(resource, obj, stored=stored)
     if resets:  # an empty list clears the managers, an absent one does not
         metadata["managedFields"] = []
-    if not (unknown or repeated.paths or repeated.lines or repeated.of_patch) or validation == IGNORE:
+    has_findings = unknown or repeated.paths or repeated.lines or repeated.of_patch
+    if not has_findings or validation == IGNORE:
         return
     messages = strict_messages(unknown, repeated.paths, repeated.body if resource.schema is None else b"")
     messages = [*repeated.of_patch, *messages]

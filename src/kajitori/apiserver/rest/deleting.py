@@ -41,7 +41,10 @@ Admit = Callable[[Object], Awaitable[None]]
 
 @dataclass(frozen=True, slots=True)
 class Deleted:
-    """`body` is the last state when the object is `gone`, otherwise the state that is stored now."""
+    """The result of a deletion.
+
+    `body` is the last state when the object is `gone`, otherwise the state that is stored now.
+    """
 
     body: bytes
     gone: bool
@@ -64,11 +67,11 @@ async def delete(backend: Backend, context: RequestContext, options: DeleteOptio
     resource = context.resource
     assert resource is not None
     namespace = context.namespace if resource.namespaced else ""
-    one = context.attributes.verb == "delete"
-    if one and (why := resource.deletes.permanent.get(context.name)):
+    is_single = context.attributes.verb == "delete"  # and not part of a deletecollection
+    if is_single and (why := resource.deletes.permanent.get(context.name)):
         details = {"name": context.name, "group": resource.group, "kind": resource.plural}
         raise Forbidden(f'{resource.qualified_name} "{context.name}" is forbidden: {why}', details)
-    if one:
+    if is_single:
         _warn_of_orphans(resource, context, options)
 
     async def admit(old: Object) -> None:
@@ -80,7 +83,7 @@ async def delete(backend: Backend, context: RequestContext, options: DeleteOptio
             operation=Operation.DELETE,
             resource=resource,
             namespace=namespace,
-            name=context.name if one else "",  # deleting a collection names no object
+            name=context.name if is_single else "",  # deleting a collection names no object
             object=None,
             old=old,
             dry_run=options.dry_run,
@@ -98,7 +101,7 @@ async def delete(backend: Backend, context: RequestContext, options: DeleteOptio
 
 
 def _warn_of_orphans(resource: Resource, context: RequestContext, options: DeleteOptions) -> None:
-    """One warning for a request, however many objects it deletes."""
+    """Add the kind's warning about orphaned dependents, if the request names no propagation policy."""
     if not options.policy and resource.deletes.orphan_warning:
         context.warnings.append(resource.deletes.orphan_warning)
 
@@ -106,8 +109,8 @@ def _warn_of_orphans(resource: Resource, context: RequestContext, options: Delet
 async def delete_object(backend: Backend, deletion: Deletion) -> Deleted:
     """Delete one object, with or without admission.
 
-    It begins with the cached state, which the store's compare-and-swap proves. The store itself is asked before a
-    rejection that may rest on an old state, and for an outcome that writes nothing.
+    The first attempt uses the cached state; if that is stale, the store's compare-and-swap fails and it starts again. A
+    rejection that may rest on a stale state, and an outcome that writes nothing, are checked against the store.
     """
     resource, namespace, name = deletion.resource, deletion.namespace, deletion.name
     fresh = backend.cache.is_caught_up
@@ -173,7 +176,10 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
 
 
 async def _remove(backend: Backend, deletion: Deletion, old: Object, marked: Object, revision: int) -> Deleted:
-    """Watchers see a pod's `deletionTimestamp` before it is removed, even if it has no grace period."""
+    """Remove the object from the store.
+
+    A pod is first written with its `deletionTimestamp`, so that watchers see that even without a grace period.
+    """
     resource, origin = deletion.resource, deletion.write.origin
     key, hooks = key_in_store(resource, deletion.namespace, deletion.name), backend.hooks_of(resource)
     announces = marked["metadata"].get("deletionTimestamp") and not old["metadata"].get("deletionTimestamp")
@@ -184,9 +190,12 @@ async def _remove(backend: Backend, deletion: Deletion, old: Object, marked: Obj
     try:
         revision = await remove(backend, key, revision, origin)
     except stores.Conflict as conflict:
+        if not announces:
+            raise
         # A watcher may have finished this deletion first, and a new pod may have the name by now.
-        now = conflict.current
-        if not announces or (now and orjson.loads(now.value)["metadata"]["uid"] == old["metadata"]["uid"]):
+        record = conflict.current
+        still_exists = record and orjson.loads(record.value)["metadata"]["uid"] == old["metadata"]["uid"]
+        if still_exists:
             raise
     else:
         for hook in hooks:
@@ -196,7 +205,7 @@ async def _remove(backend: Backend, deletion: Deletion, old: Object, marked: Obj
 
 
 def check_preconditions(resource: Resource, metadata: Object, options: DeleteOptions) -> None:
-    """Raises Conflict."""
+    """Raise Conflict if the object has another uid or resourceVersion than the options require."""
     for what, wanted, actual, perhaps in (
         ("UID", options.uid, metadata["uid"], "deleted and then recreated"),
         ("ResourceVersion", options.resource_version, metadata["resourceVersion"], "modified"),
@@ -228,6 +237,7 @@ def deletion_status(resource: Resource, body: bytes) -> Object:
 
 
 def shows_object(resource: Resource, deleted: Deleted) -> bool:
+    """Whether the response to a deletion is the object, and not a Status."""
     return not deleted.gone or resource.deletes.shows_object
 
 
@@ -238,30 +248,31 @@ async def delete_collection(
     no further deletion begins."""
     resource = context.resource
     assert resource is not None
-    room = asyncio.Semaphore(PARALLEL_DELETES)
+    slots = asyncio.Semaphore(PARALLEL_DELETES)
     _warn_of_orphans(resource, context, options)
     rejected = False
 
-    async def one(body: bytes) -> None:
+    async def delete_one(body: bytes) -> None:
         nonlocal rejected
         metadata = in_version(resource, orjson.loads(body))["metadata"]
-        attributes = _renamed(context, metadata["name"], metadata.get("namespace", ""))
-        async with room:
+        object_context = _renamed(context, metadata["name"], metadata.get("namespace", ""))
+        async with slots:
             if rejected:
                 return
             try:
-                await delete(backend, attributes, options)
+                await delete(backend, object_context, options)
             except NotFound:
                 pass
             except BaseException:
                 rejected = True
                 raise
 
-    for outcome in await asyncio.gather(*(one(body) for body in bodies), return_exceptions=True):
+    for outcome in await asyncio.gather(*(delete_one(body) for body in bodies), return_exceptions=True):
         if isinstance(outcome, BaseException):
             raise outcome
 
 
 def _renamed(context: RequestContext, name: str, namespace: str) -> RequestContext:
+    """The context of a request for one object of the collection."""
     attributes = replace(context.attributes, name=name, namespace=namespace)
     return RequestContext(context.request, context.user, attributes, context.resource, context.warnings)

@@ -31,7 +31,7 @@ _OF_THIS_VERSION = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class DeleteOptions:
-    """`policy` "" leaves the choice to the kind."""
+    """The options of a deletion. `policy` "" leaves the choice to the kind."""
 
     grace_period_s: int | None = None
     policy: str = ""
@@ -43,6 +43,7 @@ class DeleteOptions:
     """The decoded body, which upstream's audit log shows."""
 
     def document(self) -> Object:
+        """The options as a document, for admission webhooks."""
         options: Object = {"kind": _KIND, "apiVersion": _API_VERSION}
         if self.grace_period_s is not None:
             options["gracePeriodSeconds"] = self.grace_period_s
@@ -65,7 +66,8 @@ def delete_options(query: Query, body: bytes, content_type: str) -> DeleteOption
         document = _decoded(body, content_type)
     elif query.text:
         document = _from_query(query)
-    grace, policy, orphan = (document.get(k) for k in ("gracePeriodSeconds", "propagationPolicy", "orphanDependents"))
+    policy = document.get("propagationPolicy")
+    orphan = document.get("orphanDependents")
     dry_run = document.get("dryRun") or query.all("dryRun")
     errors: list[FieldError] = []
     if policy is not None and orphan is not None:
@@ -82,7 +84,7 @@ def delete_options(query: Query, body: bytes, content_type: str) -> DeleteOption
         policy = "Orphan" if orphan else "Background"
     preconditions = document.get("preconditions") or {}
     return DeleteOptions(
-        grace_period_s=grace,
+        grace_period_s=document.get("gracePeriodSeconds"),
         policy=policy or "",
         uid=preconditions.get("uid"),
         resource_version=preconditions.get("resourceVersion"),
@@ -93,7 +95,7 @@ def delete_options(query: Query, body: bytes, content_type: str) -> DeleteOption
 
 
 def _decoded(body: bytes, content_type: str) -> Object:
-    """Raises BadRequest in the words of upstream's decoder, UnsupportedMediaType."""
+    """Decode the options in a body. Raises BadRequest with upstream's messages, and UnsupportedMediaType."""
     read = decode_body(body, content_type)
     if read is None:
         return {}
@@ -112,6 +114,7 @@ def _decoded(body: bytes, content_type: str) -> Object:
 
 
 def _of_this_kind(document: Any, body: bytes) -> Object:
+    """Return the document if it is a DeleteOptions or names no kind. Raises BadRequest."""
     if not isinstance(document, dict):
         raise BadRequest(f"couldn't get version/kind; json parse error: {not_an_object(document)}")
     for field in ("apiVersion", "kind"):

@@ -10,7 +10,7 @@ from kajitori.api.resource import Resource
 
 
 def counts(resource: Resource, new: Object, old: Object) -> bool:
-    """Whether it is a new generation: a change outside metadata and status is."""
+    """Whether an update increments the generation, as a change outside metadata and status does."""
     custom = resource.schema is not None
     if _spec_changed(new, old, _identical if custom else _same):
         return True
@@ -27,7 +27,8 @@ def keep_times_if_unchanged(resource: Resource, new: Object, old: Object) -> Non
     the kind's rules, which may undo all that the client changed."""
     after, before = new["metadata"].get("managedFields"), old["metadata"].get("managedFields")
     same = _same if resource.schema is None else _identical
-    if after and before and differ_only_in_times(after, before) and same(unmanaged(new), unmanaged(old)):
+    has_same_owners = after and before and differ_only_in_times(after, before)
+    if has_same_owners and same(unmanaged(new), unmanaged(old)):
         new["metadata"]["managedFields"] = before
 
 
@@ -50,7 +51,7 @@ def _same(new: Any, old: Any) -> bool:
 
 
 def _identical(new: Any, old: Any) -> bool:
-    """Equal and of the same types: 1.0 is not 1, and neither is true."""
+    """Whether the two are equal and of the same types: 1.0 is not 1, and neither is true."""
     return new is old or (new == old and same_json(new, old))
 
 

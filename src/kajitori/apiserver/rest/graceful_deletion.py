@@ -11,19 +11,20 @@ ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
 
 
 class Marked(NamedTuple):
-    """The object as it is while it is being deleted, or as it was when it was removed."""
+    """The object as a deletion leaves it, and whether it stays in the store for now."""
 
     obj: Object
     stays: bool
 
 
 def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) -> Marked:
+    """Decide whether a deletion removes the object now, and set its deletion time, grace period and finalizers."""
     rules, metadata = resource.deletes, {**obj["metadata"]}
     marked = {**obj, "metadata": metadata}
-    begun = bool(metadata.get("deletionTimestamp"))
-    if begun and held_by_spec(resource, obj):
+    is_deleting = bool(metadata.get("deletionTimestamp"))
+    if is_deleting and held_by_spec(resource, obj):
         return Marked(marked, True)
-    if resource.begin_deletion is not None and not begun:
+    if resource.begin_deletion is not None and not is_deleting:
         metadata["deletionTimestamp"] = now = timestamp(now_s)
         resource.begin_deletion(marked, now)
         if rules.spec_finalizers:
@@ -31,20 +32,20 @@ def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) 
         return Marked(marked, True)
     grace_s = None
     if rules.grace_period_s is not None:
-        pending = metadata.get("deletionGracePeriodSeconds")
-        if begun and pending:
-            if options.grace_period_s is None or max(_asked_s(options.grace_period_s), 0) >= pending:
+        pending_s = metadata.get("deletionGracePeriodSeconds")
+        if is_deleting and pending_s:
+            if options.grace_period_s is None or max(_asked_s(options.grace_period_s), 0) >= pending_s:
                 return Marked(obj, True)  # a later request can only shorten the period
             grace_s = _shorten_grace_period(metadata, _asked_s(options.grace_period_s), now_s)
-        elif not begun:
+        elif not is_deleting:
             grace_s = rules.grace_period_s(obj, options.grace_period_s)
             metadata["deletionTimestamp"] = timestamp(now_s + grace_s)
             metadata["deletionGracePeriodSeconds"] = grace_s
-            _count(metadata)
+            _increment_generation(metadata)
     if finalizers := _finalizers(resource, metadata, options):
         metadata["finalizers"] = finalizers
         if grace_s is None:
-            _hold(metadata, now_s)
+            _wait_only_for_finalizers(metadata, now_s)
         return Marked(marked, True)
     if grace_s is None:
         return Marked(obj, False)
@@ -66,25 +67,26 @@ def should_delete_during_update(resource: Resource, obj: Object) -> bool:
 
 
 def _asked_s(period_s: int) -> int:
+    """The grace period for the one that a client asked for: a negative one counts as one second."""
     return 1 if period_s < 0 else period_s
 
 
-def _hold(metadata: Object, now_s: float) -> None:
-    """The object waits for its finalizers alone: its time to go is now."""
+def _wait_only_for_finalizers(metadata: Object, now_s: float) -> None:
+    """Mark the object as due for deletion now, without a grace period."""
     if not metadata.get("deletionTimestamp"):
-        _count(metadata)
+        _increment_generation(metadata)
     if not metadata.get("deletionTimestamp") or parse_timestamp(metadata["deletionTimestamp"]) > now_s:
         metadata["deletionTimestamp"] = timestamp(now_s)
     metadata["deletionGracePeriodSeconds"] = 0
 
 
-def _count(metadata: Object) -> None:
+def _increment_generation(metadata: Object) -> None:
     if metadata.get("generation"):
         metadata["generation"] += 1
 
 
 def _shorten_grace_period(metadata: Object, grace_s: int, now_s: float) -> int:
-    """A shorter period counts from the first request for deletion, but does not end in the past."""
+    """Set a shorter grace period, and return it. It counts from the first request, but does not end in the past."""
     ends_s = parse_timestamp(metadata["deletionTimestamp"]) - metadata["deletionGracePeriodSeconds"] + grace_s
     if ends_s < now_s:
         ends_s, grace_s = now_s, min(grace_s, 1)
@@ -94,8 +96,10 @@ def _shorten_grace_period(metadata: Object, grace_s: int, now_s: float) -> int:
 
 
 def _of_first_request(metadata: Object, options: DeleteOptions) -> list[str]:
-    """The finalizers of an object whose spec has others. They follow the request alone, and the outdated
-    `orphanDependents: false` means foreground deletion here."""
+    """The metadata's finalizers after the first deletion of an object with finalizers in its spec (a namespace).
+
+    The kind's default policy does not apply, and the deprecated `orphanDependents: false` means foreground deletion.
+    """
     held = list(metadata.get("finalizers") or ())
     wanted = {ORPHAN: ORPHAN in held, FOREGROUND: FOREGROUND in held}
     if options.orphan_asked is not None:
@@ -114,7 +118,10 @@ def _set_finalizers(metadata: Object, finalizers: list[str]) -> None:
 
 
 def _finalizers(resource: Resource, metadata: Object, options: DeleteOptions) -> list[str]:
-    """Orphan and foreground deletion are finalizers that the garbage collector takes away."""
+    """The object's finalizers after a deletion with these options.
+
+    The policies Orphan and Foreground each add a finalizer, which the garbage collector removes when it is done.
+    """
     held = list(metadata.get("finalizers") or ())
     others = [finalizer for finalizer in held if finalizer not in (ORPHAN, FOREGROUND)]
     rules, policy = resource.deletes, options.policy
@@ -124,7 +131,7 @@ def _finalizers(resource: Resource, metadata: Object, options: DeleteOptions) ->
         if FOREGROUND in held or ORPHAN in held or not rules.orphans_by_default:
             return held
         policy = "Orphan"
-    added = {"Orphan": [ORPHAN], "Foreground": [FOREGROUND]}.get(policy, [])
-    if added and added[0] in held:
-        return held
-    return others + added
+    added = {"Orphan": ORPHAN, "Foreground": FOREGROUND}.get(policy)
+    if added is None:
+        return others
+    return held if added in held else [*others, added]

@@ -15,14 +15,14 @@ def check_path(resource: Resource, metadata: Object, context: RequestContext) ->
 
 
 def check_namespace(resource: Resource, metadata: Object, namespace: str) -> None:
-    """A document may leave its namespace out. Raises BadRequest."""
+    """Raise BadRequest if the metadata names another namespace. It may name none."""
     given = metadata.get("namespace")
     if resource.namespaced and given and given != namespace:
         raise BadRequest("the namespace of the provided object does not match the namespace sent on the request")
 
 
 def check_name(metadata: Object, context: RequestContext) -> None:
-    """Raises BadRequest."""
+    """Raise BadRequest unless the metadata has the name in the request's path."""
     name = metadata.get("name") or ""
     if not name:
         raise BadRequest(
@@ -33,7 +33,10 @@ def check_name(metadata: Object, context: RequestContext) -> None:
 
 
 def check_resource_version(resource: Resource, wanted: Object, old: Object) -> None:
-    """A resourceVersion must be the current one; "0" counts as none, as it does upstream. Raises Conflict, Invalid."""
+    """Raise Conflict if an update names a resourceVersion other than the current one.
+
+    "0" counts as none, as it does upstream. Raises Invalid if there is none and the kind requires one.
+    """
     version = wanted.get("resourceVersion")
     if version == old["resourceVersion"]:
         return
@@ -57,7 +60,8 @@ def uid_differs(
     """The rejection when another object has this name. It shows upstream's storage key, in a dry run without its
     root."""
     place = resource.writes.upstream_key or resource.plural
-    key = "/".join(["" if dry_run else "/registry", place, *([namespace] if resource.namespaced else []), name])
+    root = "" if dry_run else "/registry"
+    key = f"{root}/{place}/{namespace}/{name}" if resource.namespaced else f"{root}/{place}/{name}"
     why = (
         f"StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: "
         f"Precondition failed: UID in precondition: {wanted}, UID in object meta: {actual}"

@@ -16,7 +16,10 @@ _COPIED_BYTES, _DECODED_BYTES = 256 << 10, 32 << 10
 
 
 def can_stream(resource: Resource, accept: Accepted) -> bool:
-    """Protobuf begins with its length, and YAML and sorted tables are rendered from the whole list."""
+    """Whether a list in this form can be sent in pieces.
+
+    Protobuf begins with its length, and YAML and sorted tables are rendered from the whole list.
+    """
     if accept.form is Form.TABLE and resource.row_order is not None:
         return False
     return not (accept.yaml or accept.pretty or accept.protobuf or accept.form is Form.METADATA)
@@ -31,7 +34,10 @@ def streamed_list(
     now_s: float,
     include: str,
 ) -> Response:
-    """The same bytes as `list_response`. Empties `bodies` as it goes. Raises BadRequest."""
+    """A response that renders the list in pieces, with the same bytes as `list_response`.
+
+    Empties `bodies` as it goes. Raises BadRequest.
+    """
     rendered = JsonList(resource, metadata, accept, now_s, include)
     piece_bytes = _COPIED_BYTES if accept.plain and resource.shown_as_stored else _DECODED_BYTES
 
@@ -40,13 +46,14 @@ def streamed_list(
         for number, batch in enumerate(_batches(bodies, piece_bytes)):
             size = bytes_to_render(resource, batch, accept)
             yield await offloader.run(size, rendered.items, batch, is_first=not number)
-            await asyncio.sleep(0)
+            await asyncio.sleep(0)  # or a fast reader of a long list would hold up all other requests
         yield CLOSING
 
     return Response(200, content_type=accept.content_type, stream=pieces(), document_bytes=sum(map(len, bodies)))
 
 
 def _batches(bodies: list[bytes], size_min: int) -> Iterator[list[bytes]]:
+    """Take batches of about `size_min` bytes out of `bodies`, in order, so that sent ones can be freed."""
     bodies.reverse()
     while bodies:
         batch, size = [], 0

@@ -28,6 +28,7 @@ _SUBRESOURCE_BYTES_MAX = 256
 
 
 def generated_name(base: str, rng: random.Random) -> str:
+    """The name for a `generateName`: the base, shortened if necessary, and five random characters."""
     suffix = [_SUFFIX_LETTERS[byte % len(_SUFFIX_LETTERS)] for byte in rng.randbytes(_SUFFIX_LENGTH)]
     return base[: _GENERATED_MAX - _SUFFIX_LENGTH] + "".join(suffix)
 
@@ -52,11 +53,13 @@ def fill_in(metadata: Object, namespace: str, uid: str, now: str) -> Object:
 
 
 def keep_server_fields(new: Object, old: Object) -> None:
-    """Put back the fields that an update cannot change. It is not rejected for them."""
+    """Copy the fields that only the server sets from the old object. An update is not rejected for them."""
     new_metadata, old_metadata = new["metadata"], old["metadata"]
     for field in _KEPT:
         if field in old_metadata:
-            if field != _GRACE or new_metadata.get(field) is None:
+            # A grace period that the client sent stays, so that validation can reject a changed one.
+            is_left_to_validation = field == _GRACE and new_metadata.get(field) is not None
+            if not is_left_to_validation:
                 new_metadata[field] = old_metadata[field]
         elif field not in _OF_DELETION:  # validation rejects a deletionTimestamp that the client made up
             new_metadata.pop(field, None)

@@ -22,6 +22,7 @@ _FIELDS = (
 
 
 def deduplicate_owners(obj: Object, warnings: list[str], *, admitted: bool) -> None:
+    """Remove repeated ownerReferences, with a warning. `admitted` says whether mutating admission has run."""
     metadata = obj["metadata"]
     references = metadata.get("ownerReferences")
     if references is None or len(references) < 2:

@@ -23,7 +23,7 @@ SERVER = User("system:apiserver", ("system:masters",))
 
 
 class ObjectStore:
-    """Runs defaults, validation and hooks, but neither authorization nor admission."""
+    """The API server's own access to objects. It runs hooks, but neither authorization nor admission."""
 
     def __init__(self, backend: Backend, *, has_siblings: bool = False) -> None:
         self._backend = backend
@@ -119,6 +119,7 @@ class ObjectStore:
         origin: Origin | None,
         copies: bool = False,
     ) -> bytes:
+        """Apply `change` to the object and store the result. After a conflict, start again with the newest state."""
         current, fresh = cached(self._backend, resource, namespace, name), False
         write = WriteContext(SERVER, origin=origin)
         for _ in range(updating.PATCH_ATTEMPTS):

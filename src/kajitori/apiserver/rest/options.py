@@ -15,8 +15,11 @@ _VALIDATIONS = (IGNORE, WARN, STRICT)
 
 @dataclass(frozen=True, slots=True)
 class WriteOptions:
-    """`manager` will own the fields that this write sets. `validation_asked` is "" where the client left the treatment
-    of unknown fields to the server."""
+    """The options of a create, an update or a patch.
+
+    `manager` will own the fields that this write sets. `validation_asked` is "" where the client left the treatment of
+    unknown fields to the server.
+    """
 
     dry_run: bool = False
     field_validation: str = WARN
@@ -40,7 +43,7 @@ _DEFAULT = WriteOptions()
 
 
 def write_options(query: Query, kind: str = "CreateOptions") -> WriteOptions:
-    """Raises Invalid in upstream's wording."""
+    """The options in the query of a create or an update. Raises Invalid, with upstream's messages."""
     return _write_options(query, kind, []) if query.text else _DEFAULT
 
 
@@ -90,7 +93,7 @@ _LIST_DEFAULT = ListOptions()
 
 
 def list_options(query: Query, *, watch: bool = False) -> ListOptions:
-    """Raises BadRequest and Invalid in upstream's wording."""
+    """The options in the query of a list or a watch. Raises BadRequest and Invalid, with upstream's messages."""
     if not query.text:
         return _LIST_DEFAULT
     options = ListOptions(
@@ -166,6 +169,7 @@ def parse_int64(text: str) -> int:
 
 
 def integer_of(query: Query, name: str) -> int:
+    """A query parameter as a 64-bit integer; 0 if it is absent. Raises BadRequest."""
     if name not in query.values:
         return 0
     text = query.get(name)

@@ -32,7 +32,7 @@ def media_of_patch(resource: Resource, context: RequestContext) -> str:
 
 
 def decode_patch(media: str, body: bytes) -> Any:
-    """Raises BadRequest."""
+    """Decode the body of a patch of this media type. Raises BadRequest."""
     if media == APPLY_PATCH:
         try:
             return _untyped(decode_body(body, YAML_APPLY), body)
@@ -53,7 +53,8 @@ _INT64_MAX = 2**63 - 1
 
 def _untyped(document: Any, body: bytes) -> Any:
     """Turn integers beyond 64 bits into floats, as Go reads them in a document without types."""
-    return _floats(document) if _LONG_NUMBER in body.translate(_DIGITS_AS_ZEROS) else document
+    has_19_digits_in_a_row = _LONG_NUMBER in body.translate(_DIGITS_AS_ZEROS)  # faster than walking the document
+    return _floats(document) if has_19_digits_in_a_row else document
 
 
 def _floats(value: Any) -> Any:

@@ -36,9 +36,11 @@ from kajitori.kit.numbers import parse_unsigned
 from kajitori.kit.syntax_errors import literal
 
 _SHARED = "unchanged"
+"""A placeholder for a part of the object that a patch does not touch, so that the merge does not copy it."""
 
 
 async def patch(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
+    """Handle a PATCH. Returns the status code and the response's body."""
     resource, subresource = context.resource, context.attributes.subresource
     assert resource is not None
     media = media_of_patch(resource, context)
@@ -69,8 +71,8 @@ async def _apply_patch(
 ) -> tuple[int, bytes]:
     """Server-side apply: changes what exists, creates what does not."""
     size, subresource = len(context.body), context.attributes.subresource
-    judged = options.field_validation in (STRICT, WARN)
-    repeated = await backend.offloader.run(size, repeated_keys, context.body) if judged else []
+    reports_repeated_keys = options.field_validation in (STRICT, WARN)
+    repeated = await backend.offloader.run(size, repeated_keys, context.body) if reports_repeated_keys else []
 
     def applied(live: Object | None) -> Object:
         config = check_configuration(resource, document)
@@ -91,7 +93,7 @@ async def _apply_patch(
 
 
 def _check_revision(version: str) -> None:
-    """A new object may come with any resourceVersion that is a number."""
+    """Reject a resourceVersion that is not a number. Any number is allowed for an applied new object."""
     try:
         parse_unsigned(version)
     except ValueError as error:
@@ -145,7 +147,7 @@ def result_of_patch(
     if media == STRATEGIC_PATCH:  # the merge goes by the resource's type, so a type in the patch means nothing
         wanted = {**wanted, "kind": resource.kind, "apiVersion": resource.api_version}
     if resource.schema is not None:
-        _check_type_is_said(wanted)
+        _require_kind_and_version(wanted)
         if _is_custom_status(resource, context):
             wanted = {**wanted, "kind": resource.kind, "apiVersion": resource.api_version}
     kind, api_version = wanted.get("kind") or resource.kind, wanted.get("apiVersion")
@@ -172,7 +174,7 @@ def result_of_patch(
     return wanted
 
 
-def _check_type_is_said(wanted: Object) -> None:
+def _require_kind_and_version(wanted: Object) -> None:
     """Reject a custom object without kind and apiVersion: upstream has no type to read it by."""
     for field in ("apiVersion", "kind"):
         if (value := wanted.get(field)) is not None and not isinstance(value, str):
@@ -200,11 +202,16 @@ def _another_type(resource: Resource, kind: str, api_version: Any, name: str) ->
 
 
 def _apply(resource: Resource, media: str, current: Object, document: Any, subresource: str = "") -> Object:
-    """The result shares its managedFields with `current`, and at some endpoints its spec, unless the patch names them:
-    they take longest to copy."""
+    """Apply a JSON patch, a merge patch or a strategic merge patch, and return the result.
+
+    The result of a merge shares its managedFields with `current`, and at some endpoints its spec, unless the patch
+    names them: they take longest to copy.
+    """
     if media == JSON_PATCH:
         return json_patch.apply(current, document)
-    managers, patch_metadata = (current.get("metadata") or {}).get("managedFields"), document.get("metadata", {})
+    managers = (current.get("metadata") or {}).get("managedFields")
+    patch_metadata = document.get("metadata", {})
+    # A search in the joined keys also finds directives, such as `$setElementOrder/managedFields`.
     shares_managers = managers and isinstance(patch_metadata, dict) and "managedFields" not in " ".join(patch_metadata)
     if shares_managers:
         current = {**current, "metadata": {**current["metadata"], "managedFields": _SHARED}}

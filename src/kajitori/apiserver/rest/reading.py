@@ -130,16 +130,19 @@ async def read_object(backend: Backend, context: RequestContext) -> Object:
 
 
 def selection_of(resource: Resource, context: RequestContext, options: ListOptions) -> Selection:
-    """Raises BadRequest for a selector that is malformed or names a field that cannot be selected by."""
+    """The objects that a list or a watch asks for, by its path and its selectors.
+
+    Raises BadRequest for a selector that is malformed or names a field that cannot be selected by.
+    """
     labels, fields = parse_label_selector(options.label_selector), parse_field_selector(options.field_selector)
     if not fields.empty:
         own = resource.stored_field_names
         custom = resource.schema is not None
         known = {"metadata.name", *(own if own or custom else stored_resource(resource).selectable_fields)}
-        plain = not custom and known == {"metadata.name"}
-        if resource.namespaced or plain:
+        has_only_name = not custom and known == {"metadata.name"}
+        if resource.namespaced or has_only_name:
             known |= {"metadata.namespace"}
-        fields.check(known, resource.selector_refusal or (_REJECTION_BY_NAME if plain else _REJECTION))
+        fields.check(known, resource.selector_refusal or (_REJECTION_BY_NAME if has_only_name else _REJECTION))
         fields = fields.renamed(own)
     namespace = (context.namespace or fields.required("metadata.namespace") or "") if resource.namespaced else ""
     name = context.name if context.attributes.verb == "watch" else ""
@@ -167,20 +170,27 @@ class _Copies(list[bytes]):
 
 
 def _bytes_to_copy(backend: Backend, resource: Resource, options: ListOptions) -> int:
-    """At most how many bytes of `_Copies` a list needs, judged by the objects of the present."""
+    """Estimate the bytes of `_Copies` that a list needs, from the average size of the current objects."""
     is_exact = options.resource_version_match == "Exact" or options.continue_token or _exact_by_limit(options)
     if resource.conversion is None and not is_exact:
         return 0
     kind = backend.cache.kind(resource)
-    return kind.size_bytes * min(options.limit or len(kind), len(kind)) // max(len(kind), 1)
+    listed = min(options.limit or len(kind), len(kind))
+    return kind.size_bytes * listed // max(len(kind), 1)
 
 
 async def respond_with_list(
     backend: Backend, context: RequestContext, bodies: list[bytes], metadata: Object, accept: Accepted, include: str
 ) -> Response:
-    """Raises TooManyRequests for a large list when the memory budget is exhausted, unless its objects were deleted."""
-    resource, now_s, size = context.resource, backend.clock.now(), sum(map(len, bodies))
+    """The response with these objects as a list, which is streamed if it is large.
+
+    Raises TooManyRequests for a large list when the memory budget is exhausted. The response to a deletecollection is
+    never rejected, because its objects have been deleted already.
+    """
+    resource = context.resource
     assert resource is not None
+    now_s = backend.clock.now()
+    size = sum(map(len, bodies))
     is_read = context.attributes.verb == "list"
     if size > STREAMED_FROM_BYTES and can_stream(resource, accept) and not _is_needed_whole(context, size):
         if is_read and is_budgeted(context):
@@ -240,7 +250,8 @@ async def list_bodies(
         except BadRequest as error:
             raise BadRequest(f"invalid resource version: {error.message}") from None
     key = _single_key(resource, selection)
-    if options.resource_version_match == "Exact" or (not key and _exact_by_limit(options)):
+    is_exact = options.resource_version_match == "Exact" or (not key and _exact_by_limit(options))
+    if is_exact:
         revision = parse_revision(options.resource_version)
         await backend.cache.reached(revision)
         if revision != backend.cache.revision:
@@ -263,8 +274,7 @@ def _single_key(resource: Resource, selection: Selection) -> str:
 
 
 def _exact_by_limit(options: ListOptions) -> bool:
-    """Whether the client means exactly this version: a limit with a resourceVersion and no match does (the API's oldest
-    rule)."""
+    """Whether a list asks for an exact revision in the old way: a limit and a resourceVersion, without a match."""
     return options.limit > 0 and options.resource_version not in ("", "0") and not options.resource_version_match
 
 
@@ -281,7 +291,8 @@ async def _page(
     kind = backend.cache.kind(resource)
     with suppress(TooOld, Compacted, FutureRevision):
         if position.revision != backend.cache.revision:
-            await backend.storage.read(kind.prefix, at=position.revision)  # a revision expires with the store's
+            # This raises Compacted, so that a token expires with the store's history, even if the cache has more.
+            await backend.storage.read(kind.prefix, at=position.revision)
         if position.revision <= backend.cache.revision:
             return await _from_cache(kind, selection, limit, position)
     return await _from_store(backend, resource, selection, limit, position, paging=paging)
@@ -290,8 +301,10 @@ async def _page(
 async def _from_cache(
     kind: KindCache, selection: Selection, limit: int, position: Position
 ) -> tuple[list[bytes], Object]:
-    """A full page has a continue token when more objects follow, selected or not. Other requests are served in between.
-    Raises TooOld."""
+    """A page from the watch cache, and the list's metadata. Raises TooOld.
+
+    A full page has a continue token when more objects follow, selected or not.
+    """
     revision, namespace = position.revision, selection.namespace
     metadata: Object = {"resourceVersion": str(revision)}
     found: list[bytes] = []
@@ -314,6 +327,7 @@ async def _from_cache(
                     return found, metadata
         if (following := next(entries, None)) is None:
             return found, metadata
+        # Let other requests run. The cache may change meanwhile, so the next round needs a new snapshot.
         start = key_of(following)
         await asyncio.sleep(0)
 
@@ -383,7 +397,7 @@ async def watch(backend: Backend, context: RequestContext) -> Response:
 def _stream(
     backend: Backend, context: RequestContext, accept: Accepted, watch: WatchStream, source: Source
 ) -> Response:
-    """`source` sends the events of `watch`. Raises TooManyRequests."""
+    """The response that sends the events of `watch` through `source`. Raises TooManyRequests."""
     if watch.backlog_bytes > STREAMED_FROM_BYTES and is_budgeted(context):
         try:
             backend.budget.admit()
@@ -410,9 +424,9 @@ async def open_watch(
     """
     kind = backend.cache.kind(resource)
     version = options.resource_version
-    everything = version in ("", "0") or options.send_initial_events
-    if options.send_initial_events is False:
-        everything = False
+    sends_existing = options.send_initial_events
+    if sends_existing is None:
+        sends_existing = version in ("", "0")
     if version not in ("", "0"):
         after = parse_revision(version)
     else:
@@ -424,13 +438,14 @@ async def open_watch(
     try:
         if after > backend.cache.revision:
             await backend.cache.reached(after)
-        if not everything:
+        if not sends_existing:
             await backend.cache.load_history(kind, after)
-        backlog = _existing(kind, selection) if everything else _missed(kind, selection, after)
+        backlog = _existing(kind, selection) if sends_existing else _missed(kind, selection, after)
     except (TooOld, Timeout) as error:
         too_old = str(error)
     if backend.cache.existing(kind.prefix) is not kind:
         too_old = "the CustomResourceDefinition was deleted"
+    # Nothing may be awaited between taking the backlog and this, or the events in between would be lost.
     stream = WatchStream(
         backend.cache,
         kind,
@@ -454,4 +469,5 @@ def _existing(kind: KindCache, selection: Selection) -> list[Entry]:
 
 
 def _missed(kind: KindCache, selection: Selection, after: int) -> list[tuple[CachedEvent, str]]:
+    """The events after a revision that concern the selection, each with its type for it. Raises TooOld."""
     return [(event, type) for event in kind.since(after) if (type := selection.classify(event))]

@@ -90,7 +90,7 @@ def _in_version(resource: Resource, bodies: Sequence[bytes]) -> Iterable[bytes]:
 def _list_document(
     resource: Resource, bodies: Sequence[bytes], metadata: Object, accept: Accepted, now_s: float, include: str
 ) -> Object:
-    """Objects are decoded one by one, so that only the parts that are shown stay in memory."""
+    """The list as a document. Objects are decoded one by one, so that only the shown parts stay in memory."""
     items = map(orjson.loads, _in_version(resource, bodies))
     if accept.form is Form.TABLE:
         return {**table_of(resource, items, accept.version, now_s, include=include), "metadata": metadata}
@@ -120,7 +120,7 @@ class JsonList:
         comma = b"" if is_first else b","
         if self._is_plain:
             return b"".join((comma, *_items(self._resource, _in_version(self._resource, bodies))))
-        return comma + compact_json(self._document(bodies)[self._key])[1:-1]
+        return comma + compact_json(self._document(bodies)[self._key])[1:-1]  # without the list's brackets
 
 
 def _list_kind(resource: Resource) -> str:
@@ -128,13 +128,14 @@ def _list_kind(resource: Resource) -> str:
 
 
 def _top(resource: Resource, metadata: Object) -> Object:
+    """The fields of a list other than its items."""
     said = {"continue": "", **metadata} if _custom(resource) else metadata
     return {"kind": _list_kind(resource), "apiVersion": resource.api_version, "metadata": said}
 
 
 def _opening(document: Object, key: str) -> bytes:
     """The document up to the first item of its last field, which is the list `key`."""
-    return orjson.dumps({**document, key: []})[:-2]
+    return orjson.dumps({**document, key: []}).removesuffix(b"]}")
 
 
 CLOSING = b"]}\n"
@@ -149,8 +150,7 @@ def _internal(resource: Resource, kind: str, custom: str) -> str:
 
 
 def _custom(resource: Resource) -> bool:
-    """Whether a list's items have kind and apiVersion. Upstream leaves them out for built-in kinds, where the list has
-    them."""
+    """Whether the kind is a custom resource. Only their items have kind and apiVersion in a list, as upstream."""
     return resource.schema is not None
 
 
@@ -210,7 +210,7 @@ def event_form(
 
 @dataclass(frozen=True, slots=True)
 class _ObjectLine:
-    """Encodes events as objects. It is equal for all watches of one version, so that they share one audience."""
+    """Encodes events as objects. It is equal for all watches of one version, so that they share one group."""
 
     resource: Resource
 

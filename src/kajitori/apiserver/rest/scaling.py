@@ -52,7 +52,8 @@ _CUSTOM_SCALE = replace(SCALE, columns=(*SCALE.columns, AGE))
 """That of a custom resource also shows its age."""
 
 
-def _at(obj: Any, path: str) -> Any:
+def _value_at(obj: Any, path: str) -> Any:
+    """The value at a path such as `.spec.replicas`; None if it is absent."""
     for part in path.strip(".").split("."):
         if not isinstance(obj, dict):
             return None
@@ -60,7 +61,7 @@ def _at(obj: Any, path: str) -> Any:
     return obj
 
 
-def _with(obj: Object, path: str, value: Any) -> None:
+def _set_value_at(obj: Object, path: str, value: Any) -> None:
     *parents, last = path.strip(".").split(".")
     for part in parents:
         obj = obj.setdefault(part, {})
@@ -79,11 +80,12 @@ def selector_text(selector: Any) -> str:
 
 
 def scale_of(paths: ScalePaths, obj: Object) -> Object:
+    """The Scale that shows an object's replicas and selector."""
     metadata = {field: obj["metadata"][field] for field in _METADATA if field in obj["metadata"]}
-    status: Object = {"replicas": _at(obj, paths.status_replicas) or 0}
-    if selector := selector_text(_at(obj, paths.selector)):
+    status: Object = {"replicas": _value_at(obj, paths.status_replicas) or 0}
+    if selector := selector_text(_value_at(obj, paths.selector)):
         status["selector"] = selector
-    replicas = _at(obj, paths.spec_replicas)
+    replicas = _value_at(obj, paths.spec_replicas)
     return {
         "kind": "Scale",
         "apiVersion": "autoscaling/v1",
@@ -103,7 +105,7 @@ async def get_scale(backend: Backend, context: RequestContext) -> Response:
     resource = context.resource
     assert resource is not None
     paths, obj = _paths(resource), await read_object(backend, context)
-    if resource.schema is not None and _at(obj, paths.spec_replicas) is None:
+    if resource.schema is not None and _value_at(obj, paths.spec_replicas) is None:
         raise _no_replicas(paths, "does not exist")
     return _shown(backend, context, scale_of(paths, obj))
 
@@ -175,11 +177,13 @@ async def patch_scale(backend: Backend, context: RequestContext) -> Response:
 
 
 def _check(resource: Resource, scale: Object, current: Object) -> None:
+    """Validate a Scale that is to be written to the object `current`. Raises Invalid, Conflict."""
     metadata, before = scale["metadata"], current["metadata"]
     replicas = (scale.get("spec") or {}).get("replicas") or 0
     if resource.schema is None:  # validation of a custom object covers its replicas
         errors = validate_metadata(SCALE, {**metadata, "namespace": before["namespace"]}, before)
-        errors += [invalid("spec.replicas", replicas, "must be greater than or equal to 0")] if replicas < 0 else []
+        if replicas < 0:
+            errors.append(invalid("spec.replicas", replicas, "must be greater than or equal to 0"))
         if errors:
             raise Invalid.of("autoscaling", "Scale", before["name"], errors)
     if (uid := metadata.get("uid")) and uid != before["uid"]:
@@ -195,9 +199,12 @@ async def _write(
     wanted: Callable[[Object], Object],
     options: WriteOptions,
 ) -> Response:
-    """`wanted` turns the present Scale, with its managedFields, into the new one."""
+    """Change an object's replicas through its Scale, and respond with the new Scale.
 
-    sent: list[Object] = []
+    `wanted` turns the present Scale, with its managedFields, into the new one.
+    """
+
+    sent: Object = {}  # the Scale of the latest attempt, for admission
 
     def before(current: Object) -> Object:
         scale = scale_of(paths, current)
@@ -207,28 +214,29 @@ async def _write(
         return scale
 
     def edit(current: Object) -> Object:
+        nonlocal sent
         scale, metadata = before(current), current["metadata"]
-        unsaid = resource.schema is not None and _at(current, paths.spec_replicas) is None
-        if unsaid:
+        lacks_replicas = resource.schema is not None and _value_at(current, paths.spec_replicas) is None
+        if lacks_replicas:
             scale["spec"]["replicas"] = _NOT_SET
         new = wanted(scale)
-        if unsaid and (new.get("spec") or {}).get("replicas") == _NOT_SET:
+        if lacks_replicas and (new.get("spec") or {}).get("replicas") == _NOT_SET:
             raise _no_replicas(paths, _EMPTY)
         _check(resource, new, current)
-        sent[:] = [new]
+        sent = new
         metadata["resourceVersion"] = new["metadata"].get("resourceVersion") or metadata["resourceVersion"]
-        _with(current, paths.spec_replicas, (new.get("spec") or {}).get("replicas") or 0)
+        _set_value_at(current, paths.spec_replicas, (new.get("spec") or {}).get("replicas") or 0)
         # Upstream knows no type for a custom resource, so its replicas lose their owners and get no new one.
         owners = new["metadata"].get("managedFields") if resource.schema is None else None
         scale_fields.to_parent(resource, paths.spec_replicas, current, owners)
         return current
 
     facade = Facade(
-        SCALE,
-        lambda obj: scale_of(paths, obj),
-        lambda scale, obj: _with(obj, paths.spec_replicas, (scale.get("spec") or {}).get("replicas", 0)),
-        lambda: sent[0],
-        before,
+        kind=SCALE,
+        show=lambda obj: scale_of(paths, obj),
+        take=lambda scale, obj: _set_value_at(obj, paths.spec_replicas, (scale.get("spec") or {}).get("replicas", 0)),
+        sent=lambda: sent,
+        before=before,
     )
     body = await change_object(backend, resource, context, Change(edit, options, None, "scale", facade))
     return _shown(backend, context, scale_of(paths, orjson.loads(body)))

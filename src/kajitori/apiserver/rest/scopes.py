@@ -13,7 +13,7 @@ from kajitori.apiserver.rest import metadata as object_meta
 
 
 def scope_of(resource: Resource, subresource: str) -> Merge | None:
-    """None: this subresource is not a part of the object."""
+    """The function that keeps only the changes that an endpoint may make; None if it writes no part of the object."""
     if subresource in ("", "scale"):
         return _all_but_status if resource.has_subresource("status") else _everything
     part = resource.subresource(subresource)
@@ -61,6 +61,7 @@ def prepare_for_update(resource: Resource, wanted: Object, old: Object, subresou
             resource.prepare_update(new, old)
     elif (part := resource.subresource(subresource)) is not None and part.prepare is not None:
         part.prepare(new, old, now)
-    if resource.counts_generation and subresource != "status" and generations.counts(resource, new, old):
+    may_count = resource.counts_generation and subresource != "status"
+    if may_count and generations.counts(resource, new, old):
         new["metadata"]["generation"] = old["metadata"].get("generation", 0) + 1
     return new

@@ -34,7 +34,7 @@ def _cell(column: Column, obj: Object, now_s: float) -> Any:
 
 
 def check_included(include: str) -> None:
-    """Raises BadRequest."""
+    """Raise BadRequest for an unknown value of `includeObject`."""
     if include not in ("", "Metadata", "Object", "None"):
         raise BadRequest(
             f"Unable to convert to Table as requested: includeObject: Invalid value: {quoted(include)}: must be "
@@ -45,7 +45,10 @@ def check_included(include: str) -> None:
 def table_of(
     resource: Resource, items: Iterable[Object], version: str, now_s: float, *, include: str = "Metadata"
 ) -> Object:
-    """`include` says which part of its object each row has: Metadata (default), Object, None. Raises BadRequest."""
+    """A Table with the kind's columns and one row for each object.
+
+    `include` says which part of its object each row has: Metadata (default), Object, None. Raises BadRequest.
+    """
     check_included(include)
     columns = columns_of(resource)
     api_version = f"meta.k8s.io/{version}"
@@ -53,8 +56,8 @@ def table_of(
     rows = []
     for obj in items if resource.row_order is None else sorted(items, key=resource.row_order):
         row: Object = {"cells": [_cell(column, obj, now_s) for column in columns]}
-        if conditions is not None and (said := conditions(obj)):
-            row["conditions"] = said
+        if conditions is not None and (found := conditions(obj)):
+            row["conditions"] = found
         if include == "Object":
             row["object"] = obj
         elif include == "None":

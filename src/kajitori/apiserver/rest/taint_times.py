@@ -7,7 +7,7 @@ from kajitori.kit.clock import Clock
 
 
 class TaintRuleHooks(RestHooks):
-    """A taint is dated when it has no time, and again when its effect changes and the client leaves the time alone."""
+    """Sets a taint's `timeAdded`: when it has none, and when its effect changes but its time does not."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock

@@ -32,7 +32,10 @@ _BY_BOTH_SHARED_RULES = (
 def check_update(
     resource: Resource, new: Object, old: Object, subresource: str = "", context: RequestContext | None = None
 ) -> None:
-    """`context` is of the request that the change came by. Raises Invalid."""
+    """Validate an update of `old` to `new`. Raises Invalid.
+
+    With the request's `context`, an error shows empty values as the client sent them.
+    """
     errors = _errors(resource, new, old, subresource)
     if errors and resource.default is not None:
         # An earlier version may have stored `old`: what the defaults change in it is no change by the client.
@@ -45,6 +48,7 @@ def check_update(
 
 
 def invalid_object(resource: Resource, name: str, errors: list[FieldError], context: RequestContext | None) -> Invalid:
+    """The rejection of an object with these errors, in the words of the cluster's Kubernetes version."""
     if context is not None and any(error.value is None for error in errors):
         errors = shown_as_sent(errors, context)
     if _is_1_34(resource):
@@ -53,16 +57,18 @@ def invalid_object(resource: Resource, name: str, errors: list[FieldError], cont
 
 
 def _is_1_34(resource: Resource) -> bool:
-    """Whether the kind is built in, and the cluster has that version."""
+    """Whether the kind is built in, and the cluster has the version 1.34."""
     return active().minor == v1_34.MINOR and resource.schema is None
 
 
 def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> list[FieldError]:
+    """All errors of an update, in upstream's order."""
     errors = object_meta.validate(resource, new["metadata"], old["metadata"])
     errors += object_meta.validate_update(resource, new["metadata"], old["metadata"])
     if errors:
         errors = each_time(resource, errors, subresource)
-    own = [] if shares_spec(resource, subresource) and _is_only_status(new, old) else _own_errors(resource, new, old)
+    changes_only_status = shares_spec(resource, subresource) and _same_labels_and_annotations(new, old)
+    own = [] if changes_only_status else _own_errors(resource, new, old)
     changes: list[FieldError] = []
     if own and resource.schema is None:
         # An earlier version may have stored what is rejected now. Its status must still move, and its finalizers go.
@@ -78,12 +84,13 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
     return errors + ([*changes, *own] if resource.writes.changes_first else [*own, *changes])
 
 
-def _is_only_status(new: Object, old: Object) -> bool:
+def _same_labels_and_annotations(new: Object, old: Object) -> bool:
     after, before = new["metadata"], old["metadata"]
     return bool(after.get("labels") == before.get("labels") and after.get("annotations") == before.get("annotations"))
 
 
 def _own_errors(resource: Resource, new: Object, old: Object) -> list[FieldError]:
+    """The errors of the object itself by its kind's rules, as opposed to those of the change."""
     if resource.revalidate is not None:
         return resource.revalidate(new, old)
     return resource.validate(new) if resource.validate is not None else []
@@ -92,14 +99,16 @@ def _own_errors(resource: Resource, new: Object, old: Object) -> list[FieldError
 def each_time(resource: Resource, errors: list[FieldError], subresource: str) -> list[FieldError]:
     """The errors of an update's metadata, each as often as upstream counts it."""
     rules = resource.writes
-    checks = (1, 0) if subresource else (rules.checks_as_change, rules.checks_as_new)
+    as_change = 1 if subresource else rules.checks_as_change
+    as_new = 0 if subresource else rules.checks_as_new
     found: list[FieldError] = []
     for error in errors:
-        found += [error] * _times(error, *checks)
+        found += [error] * _times(error, as_change, as_new)
     return found
 
 
 def _times(error: FieldError, as_change: int, as_new: int) -> int:
+    """How often upstream reports an error, given how often the kind checks metadata as a change and as new."""
     if error.field.startswith(_BY_BOTH_SHARED_RULES):
         return 2 + as_change + as_new
     if error.field.startswith("metadata.finalizers["):  # only a kind's own rules check these

@@ -54,7 +54,7 @@ _CREATE_ATTEMPTS = 5
 
 
 async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
-    """PUT of an object or of one of its subresources."""
+    """Handle a PUT of an object or of a subresource. Returns the status code and the response's body."""
     resource, subresource = context.resource, context.attributes.subresource
     assert resource is not None
     options = write_options(context.query, "UpdateOptions")
@@ -91,8 +91,11 @@ async def change_or_create(
     new: Callable[[], Awaitable[Object]] | None,
     current: Current | None = None,
 ) -> tuple[int, bytes]:
-    """The status and the response's bytes. `new` makes the object to create when there is none; None: the request fails
-    then. `current` is the cached state, if the caller has it."""
+    """Change the object, or create it if it is missing. Returns the status code and the response's body.
+
+    `new` makes the object to create; without it, a missing object is an error. `current` is the cached state, if the
+    caller has it.
+    """
     for _ in range(_CREATE_ATTEMPTS):
         try:
             return 200, await change_object(backend, resource, context, change, current)
@@ -104,15 +107,17 @@ async def change_or_create(
         try:
             return 201, await create_object(backend, resource, made, context, change.options, change.manager)
         except AlreadyExists:
-            continue
+            continue  # another request has created it meanwhile: change that object
     raise Conflict.modified(resource.group, resource.plural, context.name)
 
 
 async def change_object(
     backend: Backend, resource: Resource, context: RequestContext, change: Change, current: Current | None = None
 ) -> bytes:
-    """The response's bytes. The first attempt takes the cached state, and the store's own follows when that is
-    stale."""
+    """Apply a change to the object and store it, and return the response's body.
+
+    The first attempt uses the cached state. If that proves stale, the next one uses the store's.
+    """
     namespace = context.namespace if resource.namespaced else ""
     current, fresh = current or cached(backend, resource, namespace, context.name), False
     for _ in range(PATCH_ATTEMPTS):
@@ -131,6 +136,7 @@ async def change_object(
             if record is None:
                 raise not_found(resource, context.name) from None
         except StatusError:
+            # The rejection may rest on a stale cached state. It stands only if the store has the same state.
             if fresh:
                 raise
             now = await newest(backend, resource, namespace, context.name)
@@ -145,6 +151,10 @@ async def change_object(
 async def _attempt(  # noqa: C901
     backend: Backend, resource: Resource, context: RequestContext, current: Current, change: Change
 ) -> bytes:
+    """Edit, default, admit, validate and store the object in the state `current`.
+
+    Raises storage's Conflict when that state is not the newest.
+    """
     options, subresource, facade = change.options, change.subresource, change.facade
     size, offloader = max(len(context.body), len(current.body)) + resource.weight_bytes, backend.offloader
     old = current.decoded or current.decode(resource)
@@ -155,7 +165,8 @@ async def _attempt(  # noqa: C901
         raise uid_differs(resource, context.namespace, context.name, uid, actual, dry_run=options.dry_run)
     if resource.namespaced and not wanted["metadata"].get("namespace"):
         wanted["metadata"]["namespace"] = context.namespace
-    if shares_spec(resource, subresource) and "spec" in old and wanted.get("spec") == old["spec"]:
+    keeps_spec = shares_spec(resource, subresource) and "spec" in old and wanted.get("spec") == old["spec"]
+    if keeps_spec:  # defaults change only the spec, so a write of the status alone skips them
         wanted["spec"] = old["spec"]
     elif resource.default is not None:
         await offloader.run(size, resource.default, wanted)
@@ -179,7 +190,7 @@ async def _attempt(  # noqa: C901
     )
     now = timestamp(backend.clock.now())
     if change.manager is not None:  # fields that the endpoint puts back or admission changes later have no owner
-        await offloader.run(size, _track, resource, wanted, old, change.manager, now, subresource)
+        await offloader.run(size, _record_manager, resource, wanted, old, change.manager, now, subresource)
     if facade is not None:
         facade.show_sent(request, old)
     await admit_mutating(backend, request)  # it sees the object as it was sent
@@ -205,13 +216,15 @@ async def _attempt(  # noqa: C901
     else:
         facade.show_result(request, new, old)
     await admit_validating(backend, request)
-    if change.manager is None and facade is None:
+    is_apply = change.manager is None and facade is None
+    if is_apply:
         check_applied_size(resource, new, size)
     write.origin = context.origin(request.rounds)
     return await commit(backend, resource, new, old, current, write)
 
 
-def _track(resource: Resource, wanted: Object, old: Object, manager: str, now: str, subresource: str) -> None:
+def _record_manager(resource: Resource, wanted: Object, old: Object, manager: str, now: str, subresource: str) -> None:
+    """Record `manager` as the owner of the changed fields. A custom object with wrong types gets no owners."""
     if resource.schema is not None and (untyped(resource, old) or untyped(resource, _changed(wanted, old))):
         wanted["metadata"].pop("managedFields", None)
     else:
@@ -219,11 +232,12 @@ def _track(resource: Resource, wanted: Object, old: Object, manager: str, now: s
 
 
 def _changed(new: Object, old: Object) -> Object:
+    """The top-level fields of `new` that differ from those of `old`."""
     return {name: value for name, value in new.items() if not identical(value, old.get(name))}
 
 
 def _is_unchanged(value: bytes, new: Object, old: Object, current: Current) -> bool:
-    """The order of keys does not count: a Go client sends them in the order of its structs."""
+    """Whether `value` equals the stored document, apart from the order of keys, which Go clients change."""
     body = with_revision(value, current.revision)
     if body == current.body:
         return True
@@ -239,14 +253,18 @@ def _sort_keys(body: bytes) -> bytes:
 async def commit(
     backend: Backend, resource: Resource, new: Object, old: Object, current: Current, write: WriteContext
 ) -> bytes:
-    """Run the hooks and swap. An object that stays the same is not written. Raises storage's Conflict."""
+    """Run the hooks, and replace the stored object by compare-and-swap.
+
+    An object that stays the same is not written. Raises storage's Conflict.
+    """
     hooks = backend.hooks_of(resource)
     metadata = new["metadata"]
     key = key_in_store(resource, metadata.get("namespace", ""), metadata["name"])
-    ready, committed = 0, False
+    hooks_begun = 0
+    committed = False
     try:
         for hook in hooks:
-            ready += 1
+            hooks_begun += 1
             await hook.before_update(new, old, write)
         if resource.conversion is not None:
             value = await conversion.value_to_store(resource, new)
@@ -267,8 +285,8 @@ async def commit(
             gone = False
         committed = True
     finally:
-        if not committed:
-            for hook in hooks[:ready]:
+        if not committed:  # also if nothing was written: what a hook has reserved, such as a node port, would leak
+            for hook in hooks[:hooks_begun]:
                 hook.rollback(new)
     for hook in hooks:
         if gone:

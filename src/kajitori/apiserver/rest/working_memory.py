@@ -15,13 +15,13 @@ _PER_OPAQUE_BYTE = 40
 
 
 def is_budgeted(context: RequestContext) -> bool:
-    """Components in this process and on its Unix socket are never rejected."""
+    """Whether the memory budget applies: only to clients outside this process and not on its Unix socket."""
     connection = context.request.connection
     return connection is not None and not connection.is_local
 
 
 def reserved(backend: Backend, context: RequestContext, size: int) -> AbstractAsyncContextManager[None]:
-    """Raises TooManyRequests when it is entered."""
+    """A context that holds `size` bytes of the budget, unless that is small. Entering it raises TooManyRequests."""
     if size <= DECODED * SMALL_BYTES or not is_budgeted(context):
         return nullcontext()
     return backend.budget.reserve(size, context.user.name, len(context.body))
@@ -29,7 +29,9 @@ def reserved(backend: Backend, context: RequestContext, size: int) -> AbstractAs
 
 def bytes_to_write(backend: Backend, context: RequestContext) -> int:
     """The memory that a write needs for its body and for the object that it changes; 0 if both are small."""
-    body, stored, resource, name = context.request.body, b"", context.resource, context.attributes.name
+    resource, name = context.resource, context.attributes.name
+    body = context.request.body
+    stored = b""
     if name and resource is not None and "watch" in resource.verbs:
         entry = backend.cache.kind(resource).get(f"{context.namespace}/{name}" if resource.namespaced else name)
         stored = entry.body if entry is not None else b""
@@ -37,6 +39,7 @@ def bytes_to_write(backend: Backend, context: RequestContext) -> int:
 
 
 def _decoded_bytes(document: bytes) -> int:
+    """Estimate the memory that work on this document takes."""
     if not document.startswith((b"{", b"[")):
         return _PER_OPAQUE_BYTE * len(document)
     return DECODED * len(document) + _PER_VALUE * sum(map(document.count, (b",", b"{", b"[")))

@@ -47,6 +47,8 @@ class _Deferred:
 
 
 class Member(Protocol):
+    """A watch in a group."""
+
     at: int
     """The member's position in the log: the number of lines that it has received, or that came before it joined."""
     is_live: bool
@@ -60,7 +62,10 @@ class Member(Protocol):
 
 
 class Outboxes(NamedTuple):
-    """Large groups have their own outbox, so that a single watcher never waits behind hundreds of others."""
+    """The outbox for small groups, and that for large ones.
+
+    Large groups have their own outbox, so that a single watcher never waits behind hundreds of others.
+    """
 
     small: Outbox
     large: Outbox
@@ -85,6 +90,7 @@ class WatchGroup:
         self._is_scheduled = False
         """Whether the group is in an outbox."""
         self._cut: Sequence[bytes] = ()
+        """The last result of `lines`. It is valid for the position `_cut_at` while the log ends at `_cut_end`."""
         self._cut_at = self._cut_end = 0
 
     # Called by members
@@ -94,17 +100,23 @@ class WatchGroup:
         self._members[member] = None
 
     def leave(self, member: Member) -> None:
-        if self._members.pop(member, self) is None and not self._members:
+        if member not in self._members:  # an expired watch leaves again when it stops
+            return
+        del self._members[member]
+        if not self._members:
             self._on_empty()
 
     def lines(self, at: int) -> Sequence[bytes]:
         """The next lines after a position that is not the end. All members that ask for the same lines get the same
         object."""
         if at != self._cut_at or self.end != self._cut_end:
-            self._cut_at, self._cut_end, self._cut = at, self.end, self._next(at - self.end + len(self._lines))
+            first_held = self.end - len(self._lines)
+            self._cut = self._next(at - first_held)
+            self._cut_at, self._cut_end = at, self.end
         return self._cut
 
     def _next(self, first: int) -> Sequence[bytes]:
+        """The encoded lines from this index of `_lines` on, until they reach `WRITE_BYTES`."""
         lines, size = [], 0
         for number in range(first, len(self._lines)):
             line = self._lines[number]
@@ -134,12 +146,15 @@ class WatchGroup:
         return len(self._lines)
 
     def push(self, event: CachedEvent, type: str) -> None:
-        line = self._line(event, type) if self._bytes + event.size <= WRITE_BYTES else _Deferred(event, type)
+        """Add an event to the log, and schedule its delivery."""
+        # A long log keeps the shared events: encoded copies would take memory for every group with a slow watcher.
+        is_short = self._bytes + event.size <= WRITE_BYTES
+        line = self._line(event, type) if is_short else _Deferred(event, type)
         self._lines.append(line)
         self._bytes += len(line)
         self.end += 1
         if not self._is_scheduled:
-            self._wait()
+            self._schedule()
         if len(self._lines) > LINES_MAX or self._bytes > LINES_BYTES:
             self._expire_laggards()
 
@@ -151,11 +166,13 @@ class WatchGroup:
         for member in list(self._members):
             member.close()
 
-    def _wait(self) -> None:
+    def _schedule(self) -> None:
         self._is_scheduled = True
-        (self._outboxes.small if len(self._members) <= SMALL_GROUP_MAX else self._outboxes.large).add(self)
+        outbox = self._outboxes.small if len(self._members) <= SMALL_GROUP_MAX else self._outboxes.large
+        outbox.add(self)
 
     def _expire_laggards(self) -> None:
+        """End the watches that are more than `LINES_MAX` or `LINES_BYTES` behind, with 410."""
         self._drop_delivered()
         kept, kept_bytes = 0, 0
         for line in reversed(self._lines):
@@ -176,6 +193,7 @@ class WatchGroup:
         return bool(self._round) and self.end - self._round[-1].at == 1
 
     def send(self, limit: int) -> int:
+        """Write the pending lines to at most `limit` members of the current round; returns to how many."""
         if self._round is None:
             self._round = list(self._members)
             self._round.reverse()  # members are taken from the end, in the order in which they joined
@@ -202,10 +220,11 @@ class WatchGroup:
         self._round = None
         self._drop_delivered()
         self._is_scheduled = False
-        if self.end > self._round_until:
-            self._wait()
+        if self.end > self._round_until:  # members that were served early lack the lines that came during the round
+            self._schedule()
 
     def _drop_delivered(self) -> None:
+        """Drop the lines that every member has received."""
         first = self.end - len(self._lines)
         served = min((member.at for member in self._members), default=self.end) - first
         if served > 0:

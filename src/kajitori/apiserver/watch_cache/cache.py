@@ -54,7 +54,10 @@ class Recorder(Protocol):
 
 
 class WatchCache:
-    """Start it before serving. Reads and watches go through `kind`."""
+    """The objects of all kinds in memory, kept current by one watch of the store.
+
+    Start it before serving. Reads and watches go through `kind`.
+    """
 
     def __init__(
         self, storage: Storage, clock: Clock, bookmark_s: float = BOOKMARK_S, budget: MemoryBudget | None = None
@@ -79,7 +82,7 @@ class WatchCache:
         self.recorder: Recorder | None = None
 
     async def start(self) -> None:
-        """Reads the store page by page, so that its objects are never in memory twice."""
+        """Load all objects, and begin to follow the store. It reads in pages, so no object is in memory twice."""
         async for page in self._pages():
             self.revision = page.revision
             self.kind(POD)  # declared before they are loaded, the most numerous objects are decoded only once
@@ -107,8 +110,10 @@ class WatchCache:
         return [record for page in pages for record in page.records], pages[0].revision
 
     def _of_key(self, key: str) -> KindCache:
-        end = key.index("/", key.index("/", len(ROOT)) + 1) + 1
-        return self._of_prefix(key[:end])
+        """The cache of the kind that a key of the store belongs to: `<ROOT><group>/<plural>/...`."""
+        group_end = key.index("/", len(ROOT))
+        plural_end = key.index("/", group_end + 1)
+        return self._of_prefix(key[: plural_end + 1])
 
     def existing(self, prefix: str) -> KindCache | None:
         """The cache of the kind with this prefix in the store, also of one that is not served."""
@@ -130,7 +135,10 @@ class WatchCache:
         return kind
 
     def forget_kind(self, group: str, plural: str) -> None:
-        """Objects that outlived their CRD stay, because they are served again when it returns."""
+        """Drop the cache of a kind whose CRD was deleted, unless it has objects or subscribers.
+
+        Objects that outlived their CRD stay, because they are served again when it returns.
+        """
         kind = self._kinds.get(f"{ROOT}{group}/{plural}/")
         if kind is not None and kind.is_unused:
             kind.forget_history(self.revision)
@@ -138,23 +146,28 @@ class WatchCache:
 
     def group(self, kind: KindCache, selection: Selection, line: Line) -> WatchGroup:
         """The group for a watcher that starts at the current revision."""
-        self.deliver()
+        self.deliver()  # or the new watcher would get pending events twice: in its backlog, and from the group
         return kind.group(selection, line, self._outboxes)
 
     def kinds(self) -> list[KindCache]:
         return list(self._kinds.values())
 
     async def load_history(self, kind: KindCache, after: int) -> None:
-        """Call this before a watch begins at a revision: the store may still have events from before the cache was
-        filled."""
+        """Extend a kind's history back to a revision, with events that the store has from before the start.
+
+        Call this before a watch begins at that revision.
+        """
         if after < kind.oldest:
             await self._earlier.load_history(kind, after)
-            if self.existing(kind.prefix) is not kind:
+            if self.existing(kind.prefix) is not kind:  # dropped meanwhile: its history would stay in the budget
                 kind.forget_history(self.revision)
             self._fit_history()
 
     def _fit_history(self) -> None:
-        """The largest history shrinks first, so that a busy kind does not expire the watches of the others."""
+        """Drop old events until the histories fit their memory budget.
+
+        The largest history shrinks first, so that a busy kind does not expire the watches of the others.
+        """
         while self._budget.history > self._budget.history_max:
             largest = max(self._kinds.values(), key=attrgetter("history_bytes"))
             largest.shrink_history(largest.history_bytes * 15 // 16)
@@ -164,44 +177,55 @@ class WatchCache:
     async def _follow(self) -> None:
         """Follow the store until `close`. Every failure is retried, because a stalled cache blocks consistent
         reads."""
-        backoff, failures, behind = Backoff(initial_s=0.1, max_s=1.0), 0, False
+        backoff = Backoff(initial_s=0.1, max_s=1.0)
+        failures = 0
+        needs_rebuild = False
         while True:
             try:
-                if behind:
+                if needs_rebuild:
                     await self._rebuild()
-                    behind = False
+                    needs_rebuild = False
                 async for event in self._storage.watch(ROOT, after=self.revision):
                     failures = 0
-                    kind = self._of_key(event.key)
-                    self.revision = event.revision
-                    self._apply(kind, event.key[len(kind.prefix) :], event.record, event.revision)
-                    if self.recorder is not None:
-                        self.recorder.take(event)
-                    self.on_change()
-                    if self._waiting:
-                        self._wake()
+                    self._process_event(event)
                 raise StorageError("the store's watch ended")
             except Compacted:
-                failures += behind
-                behind = True
+                if needs_rebuild:  # the rebuild itself was overtaken by compaction: back off before the next
+                    failures += 1
+                needs_rebuild = True
             except StorageError as error:
                 failures += 1
                 log.warning("the datastore watch failed; restarting it: %s", error)
             except asyncio.CancelledError:
+                # End only if this task is cancelled. A cancellation within the store's watch is just another failure.
                 if (task := asyncio.current_task()) is None or task.cancelling():
                     raise
                 failures += 1
                 log.warning("the datastore watch was cancelled; restarting it")
             except Exception:
                 failures += 1
-                behind = True
+                needs_rebuild = True
                 log.exception("the watch cache failed to process an event; rebuilding it")
             if failures:
                 await self._clock.sleep(backoff.delay_s(failures))
 
+    def _process_event(self, event: Event) -> None:
+        """Apply an event of the store, pass it to the recorder, and wake the reads that wait for its revision."""
+        kind = self._of_key(event.key)
+        self.revision = event.revision
+        self._apply(kind, event.key[len(kind.prefix) :], event.record, event.revision)
+        if self.recorder is not None:
+            self.recorder.take(event)
+        self.on_change()
+        if self._waiting:
+            self._wake()
+
     def _apply(self, kind: KindCache, key: str, record: Record | None, revision: int) -> None:
-        """Reads see a change at once. Watchers get it in the next turn of the event loop, together with all others that
-        have arrived: the client that wrote gets its response before hundreds of watchers get the event."""
+        """Apply one change to its kind, and schedule its delivery to the watchers.
+
+        Reads see a change at once. Watchers get it in the next turn of the event loop, together with all others that
+        have arrived: the client that wrote gets its response before hundreds of watchers get the event.
+        """
         event = kind.apply(key, record, revision, self._clock.monotonic())
         if event is None:
             return
@@ -218,7 +242,7 @@ class WatchCache:
             kind.deliver(event)
 
     async def _rebuild(self) -> None:
-        """The cache is too far behind to follow the watch: reads everything and applies the differences."""
+        """Read all objects again, apply the differences, and end every watch with 410."""
         records, revision = await self._everything()
         self.deliver()
         seen: dict[KindCache, set[str]] = {kind: set() for kind in self._kinds.values()}
@@ -262,7 +286,7 @@ class WatchCache:
         if self.revision >= revision:
             return
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._sequence += 1
+        self._sequence += 1  # breaks ties in the heap, because futures cannot be compared
         heapq.heappush(self._waiting, (revision, self._sequence, future))
 
         def give_up() -> None:
@@ -278,14 +302,16 @@ class WatchCache:
             raise Timeout.too_large(revision, self.revision)
 
     def _wake(self) -> None:
+        """Wake the reads whose revision the cache has reached."""
         while self._waiting and self._waiting[0][0] <= self.revision:
-            future = heapq.heappop(self._waiting)[2]
+            _, _, future = heapq.heappop(self._waiting)
             if not future.done():
                 future.set_result(None)
 
     # Bookmarks: one timer for all watchers, which runs only while some of them want bookmarks
 
     def subscribe_bookmarks(self, send: Callable[[], None]) -> Callable[[], None]:
+        """Call `send` whenever bookmarks are due. Returns a function that ends the subscription."""
         self._bookmarks[send] = None
         if self._bookmark_timer is None:
             self._bookmark_timer = self._clock.call_later(self._bookmark_s, self._send_bookmarks)

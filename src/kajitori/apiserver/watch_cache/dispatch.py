@@ -41,13 +41,16 @@ class Sender(Protocol):
 
 
 class Outbox:
-    """Holds every sender at most twice: in the current round and in the next."""
+    """Serves its senders in rounds, a few watchers per turn.
+
+    Holds every sender at most twice: in the current round and in the next.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._waiting: list[Sender] = []
         self._round: deque[Sender] = deque()
-        self._served = self._pauses = 0
+        self._served = self._pauses_left = 0
         self._busy_until_s = 0.0
         self._scheduled = False
 
@@ -61,10 +64,13 @@ class Outbox:
     def _begin(self) -> None:
         self._round.extend(self._waiting)
         self._waiting.clear()
-        self._served, self._pauses = 0, PAUSES_MAX if self._clock.monotonic() < self._busy_until_s else 0
+        self._served = 0
+        is_busy = self._clock.monotonic() < self._busy_until_s
+        self._pauses_left = PAUSES_MAX if is_busy else 0
         self._turn()
 
     def _turn(self) -> None:
+        """Serve up to `WATCHERS_PER_TURN` watchers, then let the event loop run other work."""
         senders, limit = self._round, WATCHERS_PER_TURN
         while senders and limit:
             served = senders[0].send(limit)
@@ -73,13 +79,13 @@ class Outbox:
             limit -= served
             self._served += served
         if senders:
-            self._yield(with_delay=self._pauses > 0 and senders[0].has_single_line)
+            self._yield(with_delay=self._pauses_left > 0 and senders[0].has_single_line)
         else:
             self._end_round()
 
     def _yield(self, *, with_delay: bool) -> None:
         if with_delay:
-            self._pauses -= 1
+            self._pauses_left -= 1
             self._clock.call_later(PAUSE_S, self._turn)
         else:
             asyncio.get_running_loop().call_soon(self._turn)

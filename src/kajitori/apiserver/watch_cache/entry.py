@@ -18,7 +18,7 @@ _LABELS = b'"labels":'
 
 @lru_cache(maxsize=4096)
 def _mapping(keys: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
-    """Labels repeat from object to object. So equal mappings are shared, and so are equal values in different ones."""
+    """A dictionary of labels. Objects with equal labels share one, and equal values share one string."""
     return dict(zip(keys, map(sys.intern, values), strict=True))
 
 
@@ -28,7 +28,10 @@ def _positions(paths: tuple[str, ...]) -> Mapping[str, int]:
 
 
 class Entry:
-    """`body` is the stored document with its resourceVersion; `labels` and `fields` are for selectors."""
+    """One state of an object in the cache.
+
+    `body` is the stored document with its resourceVersion; `labels` and `fields` are for selectors.
+    """
 
     __slots__ = ("_object", "_paths", "_values", "body", "labels", "name", "namespace", "revision")
 
@@ -56,6 +59,7 @@ class Entry:
         return document
 
     def field(self, path: str) -> str:
+        """The value of a selectable field, such as `spec.nodeName`; "" if the kind has no such field."""
         if path == "metadata.name":
             return self.name
         if path == "metadata.namespace":

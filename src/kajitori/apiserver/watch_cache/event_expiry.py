@@ -21,7 +21,7 @@ EVENTS_KEPT_S = 3600.0
 
 
 class Expiry:
-    """Watches one kind; sleeps until its oldest object is due. The queue is bounded by the number of writes within the
+    """Deletes a kind's objects `kept_s` after their last write. The queue is bounded by the number of writes within the
     time that is kept.
 
     For objects from before this process began, the event itself says when it was last written.
@@ -61,10 +61,11 @@ class Expiry:
         """Does nothing: the task is cancelled where it was started."""
 
     async def run(self) -> None:
+        """Sleep until the next object is due, and delete it unless it was written again. Runs until cancelled."""
         while True:
             await self._written.wait()
             if (wait_s := self._due[0][0] - self._clock.now()) > 0:
-                # After a step back, a later event is due before this one.
+                # The sleep is bounded: if the wall clock is set back, a later event is due before this one.
                 await sleep_or_wake(self._clock, min(wait_s, self._kept_s))
                 continue
             _, key, revision = heapq.heappop(self._due)

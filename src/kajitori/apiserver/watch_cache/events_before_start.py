@@ -25,7 +25,10 @@ log = logging.getLogger(__name__)
 
 @dataclass(slots=True)
 class _Turn:
-    """Lets one watcher read at a time. From `too_far` or before, there are more events than are kept."""
+    """The lock that lets one watcher of a kind read at a time.
+
+    `too_far` is the newest revision known to be followed by more events than the cache keeps.
+    """
 
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     too_far: Revision = 0
@@ -49,6 +52,7 @@ class EarlierEvents:
             log.info("%s: the events since revision %d could not be read: %s", kind.prefix, after, error)
 
     async def _reach_back(self, kind: KindCache, after: Revision) -> None:
+        """Read the events between `after` and the kind's history, and add them if they all fit."""
         turn = self._turns.setdefault(kind, _Turn())
         async with turn.lock:
             oldest, limit = kind.oldest, kind.earlier_events_max

@@ -53,6 +53,7 @@ class KeyOrder:
         return sum(high - low for _, low, high in self._spans(start, end) if high > low)
 
     def _spans(self, start: str, end: str | None) -> Iterator[tuple[list[str], int, int]]:
+        """Each chunk that overlaps the range, with the start and end index of the overlap."""
         first = self._position(start)
         for position in range(first, len(self._chunks)):
             if end is not None and self._firsts[position] >= end:

@@ -32,6 +32,8 @@ class TooOld(Exception):
 
 
 class Watcher(Protocol):
+    """Gets the events of a kind that match its `selection`."""
+
     selection: Selection
 
     @property
@@ -63,6 +65,7 @@ class WatchEvents:
 
 
 def _bounds(namespace: str, start: str) -> tuple[str, str | None]:
+    """The first key and the end of the range for one namespace, or for all. None means no end."""
     return (max(start, f"{namespace}/"), f"{namespace}0") if namespace else (start, None)  # "0" follows "/"
 
 
@@ -84,7 +87,9 @@ class KindCache:
         self._oldest = revision
         self._trimmed = False
         self._broad: _BySelection = {}
+        """The watchers that any event may concern."""
         self._triggered: dict[Trigger, _BySelection] = {}
+        """The watchers that ask for one name, node or namespace. Events about others need not be matched with them."""
         self._groups: dict[tuple[Selection, Line], WatchGroup] = {}
         self._subscribers: list[Subscriber] = []
         self._key_subscribers: dict[str, list[Callable[[], None]]] = {}
@@ -94,7 +99,7 @@ class KindCache:
         self.received = 0
         """The number of changes from the store."""
         self.revision = 0
-        """That of the last change."""
+        """The revision of the last change."""
         self.sent = WatchEvents()
 
     def __len__(self) -> int:
@@ -154,7 +159,10 @@ class KindCache:
         """The entry for a current or an earlier record."""
         key = record.key[len(self.prefix) :]
         held = self._entries.get(key)
-        return held if held is not None and held.revision == record.modified else self._entry(key, record)[0]
+        if held is not None and held.revision == record.modified:
+            return held
+        entry, _ = self._entry(key, record)
+        return entry
 
     def add_earlier(self, events: Sequence[CachedEvent], after: int) -> None:
         """Adds all events after a revision, up to `oldest`."""
@@ -174,6 +182,7 @@ class KindCache:
         self._order.add(key)
 
     def _entry(self, key: str, record: Record) -> tuple[Entry, Object | None]:
+        """A new entry for a record, and the decoded object if indexing had to decode it."""
         namespace, _, name = key.rpartition("/")
         entry = Entry(namespace, name, record.value, record.modified)
         return entry, entry.index(self.resource)
@@ -209,14 +218,18 @@ class KindCache:
 
     def deliver(self, event: CachedEvent) -> None:
         """Sends an event to every watcher that it concerns."""
-        size = event.size
-        for by_selection in self._concerned(event):
+        size = event.size  # in bytes, for the metrics
+        for by_selection in self._candidate_watchers(event):
+            # The lists are copies, because a watcher that is too far behind is removed while it gets the event.
             for selection, watchers in list(by_selection.items()):
-                if type := selection.classify(event):
-                    self._push(list(watchers), event, type, size)
+                event_type = selection.classify(event)
+                if event_type is not None:
+                    self._push(list(watchers), event, event_type, size)
+        # The watchers shared one encoded line of JSON. The event stays in the history, which does not need that line.
         event.forget_lines()
 
     def _push(self, watchers: list[Watcher], event: CachedEvent, type: str, size: int) -> None:
+        """Gives the event to each watcher. One that fails is expired, and the others still get the event."""
         for watcher in watchers:
             self.sent.count(watcher.count, size)
             try:
@@ -231,6 +244,7 @@ class KindCache:
         self.trim(now_s)
 
     def _charge(self, size: int) -> None:
+        """Adds bytes to the size of the history, here and in the server's memory budget."""
         self.history_bytes += size
         self._budget.history += size
 
@@ -251,7 +265,7 @@ class KindCache:
         self._trimmed = True
 
     def _call_subscribers(self, event: CachedEvent, document: Object | None) -> None:
-        """`document` is the decoded object, if it has been decoded already."""
+        """Calls the subscribers of this process. `document` is the decoded object, if it has been decoded already."""
         if document is None:
             entry = event.entry or event.previous
             assert entry is not None, "an event has one of the two"
@@ -272,8 +286,11 @@ class KindCache:
             watcher.expire(f"too old resource version: the watch cache was rebuilt at {revision}")
 
     def retention(self, size: int, count: int) -> Callable[[], int]:
-        """For a response that refers to `count` current objects of `size` bytes: estimates the memory that it alone
-        keeps, as they are replaced."""
+        """Returns a function that estimates the memory that only a running response still holds.
+
+        The response refers to `count` current objects of `size` bytes. It keeps them alive when the cache replaces
+        them.
+        """
         before = self._replaced_bytes
         return lambda: 8 * count + min(size, self._replaced_bytes - before)
 
@@ -320,7 +337,8 @@ class KindCache:
         if trigger is not None and not by_selection:
             self._triggered.pop(trigger, None)
 
-    def _concerned(self, event: CachedEvent) -> Iterator[_BySelection]:
+    def _candidate_watchers(self, event: CachedEvent) -> Iterator[_BySelection]:
+        """The watchers that an event may concern: the broad ones, and those for its name, node or namespace."""
         yield self._broad
         if not self._triggered:
             return
@@ -330,7 +348,10 @@ class KindCache:
                     yield by_selection
 
     def subscribe_to_key(self, key: str, changed: Callable[[], None]) -> Callable[[], None]:
-        """Calls `changed`, which must not raise, after every change of one object. Returns what ends that."""
+        """Calls `changed` after every change of one object. Returns a function that ends the subscription.
+
+        `changed` must not raise.
+        """
         subscribers = self._key_subscribers.setdefault(key, [])
         subscribers.append(changed)
         return lambda: subscribers.remove(changed)

@@ -40,8 +40,11 @@ class Selection:
             return False
         if not self.labels.empty and not self.labels.matches(entry.labels):
             return False
-        if len(terms := self.fields.requirements) == 1:
-            return (entry.field(terms[0].field) == terms[0].value) is terms[0].equal
+        terms = self.fields.requirements
+        if len(terms) == 1:  # the usual case, which needs no dictionary of all fields
+            term = terms[0]
+            has_value = entry.field(term.field) == term.value
+            return has_value if term.equal else not has_value
         return not terms or self.fields.matches(entry.fields)
 
     def required_label(self) -> tuple[str, frozenset[str]]:

@@ -23,7 +23,7 @@ class Snapshot:
             entry = event.entry or event.previous
             assert entry is not None, "an event has one of the two"
             if namespace in ("", entry.namespace) and (key := key_of(entry)) >= start:
-                self._before.setdefault(key, event.previous)
+                self._before.setdefault(key, event.previous)  # the first change has the state at the revision
 
     def __iter__(self) -> Iterator[Entry]:
         present = self._kind.range(self._namespace, self._start)
@@ -34,5 +34,7 @@ class Snapshot:
         return merge(unchanged, earlier, key=key_of)
 
     def count(self) -> int:
-        gone = sum((entry is not None) - (self._kind.get(key) is not None) for key, entry in self._before.items())
-        return self._kind.count(self._namespace, self._start) + gone
+        """The number of entries at the revision."""
+        existed_then = sum(entry is not None for entry in self._before.values())
+        exist_now = sum(self._kind.get(key) is not None for key in self._before)
+        return self._kind.count(self._namespace, self._start) - exist_now + existed_then

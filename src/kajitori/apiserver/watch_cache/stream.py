@@ -32,8 +32,11 @@ LAST_BOOKMARK_S = 2.0
 
 
 class WatchStream:
-    """First sends `backlog`, which has all events up to now, as fast as the peer reads; then the lines of its group.
-    An entry in the backlog is sent as ADDED. With `initial_end`, a bookmark marks the end of the backlog."""
+    """One client's watch.
+
+    First sends `backlog`, which has all events up to now, as fast as the peer reads; then the lines of its group. An
+    entry in the backlog is sent as ADDED. With `initial_end`, a bookmark marks the end of the backlog.
+    """
 
     def __init__(
         self,
@@ -74,6 +77,7 @@ class WatchStream:
     # Called by the connection
 
     def start(self, sink: Sink) -> None:
+        """Begins to write to the connection, and sets the timers for the timeout and for bookmarks."""
         self._sink = sink
         until_last_s = self._timeout_s - LAST_BOOKMARK_S
         if self._bookmarks and until_last_s > 0:
@@ -85,6 +89,7 @@ class WatchStream:
         self.resume()
 
     def resume(self) -> None:
+        """Writes what is pending, as far as the connection takes it: the error, the backlog, or the group's lines."""
         sink = self._sink
         if sink is None or self._ended:
             return
@@ -104,7 +109,10 @@ class WatchStream:
                 self.is_live = True
                 return True
             found = self._backlog.popleft()
-            event, type = (CachedEvent(found.revision, found, None), ADDED) if isinstance(found, Entry) else found
+            if isinstance(found, Entry):
+                event, type = CachedEvent(found.revision, found, None), ADDED
+            else:
+                event, type = found
             sink.write(self._line(event, type))
             event.forget_lines()
         return False
@@ -174,6 +182,7 @@ class WatchStream:
         """Sends a bookmark. A watcher that is behind gets it in a later round."""
         if self.is_live and self._sink is not None:
             self.catch_up()
+            # A client resumes from a bookmark, so one that overtook an event would make it miss that event.
             if self.at == self._group.end and self._sink.writable:
                 self._sink.write(self._bookmark_bytes(self._cache.revision))
 

@@ -53,7 +53,7 @@ class SavedStorage(MemoryStorage):
         if not self._changed and self.volumes == self._saved_volumes:
             return None
         revision, keys, self._changed = self.known_revision(), self._changed, set()
-        records = {key: self._version(key, revision) for key in keys}
+        records = {key: self._record_at(key, revision) for key in keys}
         rows = {key: each and _row_of(each) for key, each in records.items()}
         for name, _ in self.volumes.items() ^ self._saved_volumes.items():
             rows[_VOLUMES + name] = [self.volumes[name], FIRST, FIRST] if name in self.volumes else None

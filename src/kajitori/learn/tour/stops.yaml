@@ -6,27 +6,27 @@ stops:
   title: {en: The API server checks the request, ja: APIサーバーがリクエストを確認する}
   text:
     en: >-
-      kubectl finds that the Deployment does not exist yet, and sends it in a POST request. Every request passes the same filters. **Authentication** finds out who sent it, and **authorization** whether that user may do this. **Priority and fairness** makes it wait if the server is busy. No filter reads the object.
+      kubectl finds that the Deployment does not exist yet, and sends it in a POST request. Every request passes the same filters. **Authentication** finds out who sent it, and **authorization** whether that user may do this. **Priority and fairness** makes it wait if the server is busy. No filter reads the object. `info` is the verb and the names in the URL, and `resource` describes the kind. `user` is known beforehand only for calls within the process. A client that `impersonates` asks to act as another user, as with `kubectl --as`. `_check_deadline` rejects an invalid `timeout` parameter, and `_audit` notes the request in the audit log. `attributes` say who does what to which object, and `flow` determines the request's priority level. `context` carries the request to its handler, with the `warnings` for the response.
     ja: >-
-      kubectlは、Deploymentがまだ存在しないことを確認し、POSTリクエストで送信します。すべてのリクエストは、同じフィルターを通ります。**認証**で送信者を特定し、**認可**でその操作が許されているかを判断します。サーバーが混んでいれば、**優先度と公平性**の制御で待たされます。フィルターは、オブジェクトの中身を読みません。
+      kubectlは、Deploymentがまだ存在しないことを確認し、POSTリクエストで送信します。すべてのリクエストは、同じフィルターを通ります。**認証**で送信者を特定し、**認可**でその操作が許されているかを判断します。サーバーが混んでいれば、**優先度と公平性**の制御で待たされます。フィルターは、オブジェクトの中身を読みません。`info`はURLから読み取った操作と名前で、`resource`は種類の定義です。`user`が最初から分かっているのは、プロセス内からの呼び出しだけです。`impersonates`は、`kubectl --as`のように別のユーザーとして操作する要求かどうかを表します。`_check_deadline`は不正な`timeout`パラメーターを拒否し、`_audit`はリクエストを監査ログに記録します。`attributes`は誰がどのオブジェクトに何をするかを、`flow`はリクエストの優先度を表します。`context`は、レスポンスに付ける警告（`warnings`）とともに、リクエストをハンドラーに渡します。
 - name: create
   function: apiserver/rest/creating.py:create
   upstream: {file: staging/src/k8s.io/apiserver/pkg/endpoints/handlers/create.go, function: createHandler}
   title: {en: It completes the object, ja: オブジェクトを補完する}
   text:
     en: >-
-      One function creates objects of every kind; `resource` holds what is special about a Deployment. **Defaults** fill in what you left out, such as the update strategy. **Mutating admission** may change the object further. If a generated name is taken, the last two steps are repeated.
+      One function creates objects of every kind; `resource` holds what is special about a Deployment. `backend` holds the store and the admission plugins, and `options` are query parameters such as `dryRun`. **Defaults** fill in what you left out, such as the update strategy. The **managed fields** record which client, or `manager`, set each field. **Mutating admission** may change the object further. Then `_validate` (stop 3) checks it, and `store_object` (stop 4) stores it. If a name made from `generateName` is taken, only validation and storage are repeated, with a new name.
     ja: >-
-      どの種類のオブジェクトも、この1つの関数で作成されます。Deployment固有の情報は`resource`にあります。更新戦略など、省略したフィールドには**デフォルト値**が入ります。さらに**Mutatingアドミッション**がオブジェクトを変更できます。自動生成した名前が使用済みなら、最後の2つの処理をやり直します。
+      どの種類のオブジェクトも、この1つの関数で作成されます。Deployment固有の情報は`resource`にあります。`backend`はストアとアドミッションプラグインを持ち、`options`は`dryRun`などのクエリパラメーターです。更新戦略など、省略したフィールドには**デフォルト値**が入ります。**managedFields**には、各フィールドを設定したクライアント（`manager`）が記録されます。さらに**Mutatingアドミッション**がオブジェクトを変更できます。その後、`_validate`（手順3）で検証し、`store_object`（手順4）で保存します。`generateName`から生成した名前が使用済みなら、新しい名前で検証と保存だけをやり直します。
 - name: validate
   function: apiserver/rest/creating.py:_validate
   upstream: {file: staging/src/k8s.io/apiserver/pkg/registry/rest/create.go, function: BeforeCreate}
   title: {en: It validates the object, ja: オブジェクトを検証する}
   text:
     en: >-
-      The object gets its uid and creation time. **Validation** then applies the rules of its kind, for example that the selector matches the template. **Validating admission** applies those of this cluster, such as quotas. Both come after all changes, so they see what will be stored.
+      `prepare` gives the object its uid and creation time. **Validation** (`_validate_fields`) then applies the rules of its kind, for example that the selector matches the template. **Validating admission** applies those of this cluster, such as quotas. Both come after all changes, so they see what will be stored. `request` is what the admission plugins see. `resource.warnings` reports what is allowed but unwise, such as a deprecated field.
     ja: >-
-      オブジェクトにuidと作成時刻が付きます。**バリデーション**は、セレクターがテンプレートと一致するかなど、種類ごとの規則を確認します。**Validatingアドミッション**は、クォータなど、このクラスターの規則を確認します。どちらもすべての変更の後に行うので、保存される内容そのものを検証できます。
+      `prepare`が、オブジェクトにuidと作成時刻を付けます。**バリデーション**（`_validate_fields`）は、セレクターがテンプレートと一致するかなど、種類ごとの規則を確認します。**Validatingアドミッション**は、クォータなど、このクラスターの規則を確認します。どちらもすべての変更の後に行うので、保存される内容そのものを検証できます。`request`は、アドミッションプラグインに渡す情報です。`resource.warnings`は、非推奨のフィールドなど、許可はされても望ましくない指定を警告します。
 - name: store
   function: storage/memory.py:MemoryStorage.commit
   stores:
@@ -36,18 +36,18 @@ stops:
   title: {en: The store commits it, ja: ストアがコミットする}
   text:
     en: >-
-      The store sees only a key and bytes. A write names the revision that it expects the key to have, and a create expects none. This **compare-and-swap** lets only one of two competing writers win. The new revision becomes the `resourceVersion`. kubectl now prints `created`, although no pod exists yet.
+      The store sees only a key and bytes. A `change` is a `Put` or a `Delete`. Each gets the next **revision**, a number that counts the changes of the whole store. A write names the revision that it expects the key to have (`expect`), and a create expects `ABSENT`. This **compare-and-swap** lets only one of two competing writers win. The other gets a `Conflict`. The new revision becomes the `resourceVersion`. The change's `note` says which request caused it, for the Journey page. kubectl now prints `created`, although no pod exists yet.
     ja: >-
-      ストアが扱うのは、キーとバイト列だけです。書き込みには、そのキーに期待するリビジョンを指定します。作成なら「存在しない」ことを期待します。この**compare-and-swap**により、競合した書き込みは一方だけが成功します。新しいリビジョンが`resourceVersion`になります。ここでkubectlは`created`と表示しますが、Podはまだありません。
+      ストアが扱うのは、キーとバイト列だけです。変更（`change`）は`Put`か`Delete`で、ストア全体の通し番号である**リビジョン**が付きます。書き込みには、そのキーに期待するリビジョン（`expect`）を指定します。作成なら「存在しない」こと（`ABSENT`）を期待します。この**compare-and-swap**により、競合した書き込みは一方だけが成功します。もう一方は`Conflict`になります。新しいリビジョンが`resourceVersion`になります。変更に付く`note`は、原因となったリクエストを「書き込みの流れ」に表示するための情報です。ここでkubectlは`created`と表示しますが、Podはまだありません。
 - name: watch
   function: apiserver/watch_cache/kind_cache.py:KindCache.deliver
   upstream: {file: staging/src/k8s.io/apiserver/pkg/storage/cacher/cacher.go, function: dispatchEvent}
   title: {en: Watchers get the event, ja: watchにイベントが届く}
   text:
     en: >-
-      The API server follows the store, and passes each change to the clients that **watch** its kind. `classify` compares the old and the new object with a watcher's selectors, which gives `ADDED`, `MODIFIED`, `DELETED` or nothing. The server does not know what any of them will do.
+      The API server follows the store, and passes each change to the clients that **watch** its kind. A `selection` is the namespace and the selectors that a watcher asked for. `_candidate_watchers` groups the watchers by it, and leaves out most of those for another name, node or namespace. `classify` compares the old and the new object with a selection, which gives `ADDED`, `MODIFIED`, `DELETED` or nothing. `_push` queues the event for sending. The server does not know what any watcher will do with it.
     ja: >-
-      APIサーバーはストアの変更を追いかけ、その種類を**watch**しているクライアントに届けます。`classify`は変更前後のオブジェクトをセレクターと照合し、`ADDED`、`MODIFIED`、`DELETED`、対象外のどれかに分類します。受け取った側が何をするかを、サーバーは知りません。
+      APIサーバーはストアの変更を追いかけ、その種類を**watch**しているクライアントに届けます。`selection`は、クライアントが指定したNamespaceとセレクターです。`_candidate_watchers`はwatchを`selection`ごとにまとめて返し、別の名前、ノード、Namespaceを対象とするものの大半を除きます。`classify`は変更前後のオブジェクトを`selection`と照合し、`ADDED`、`MODIFIED`、`DELETED`、対象外のどれかに分類します。`_push`は、イベントを送信待ちにします。受け取った側が何をするかを、サーバーは知りません。
 - name: queue
   function: controllers/controller.py:Loop._work
   upstream: {file: pkg/controller/deployment/deployment_controller.go, function: processNextWorkItem}
