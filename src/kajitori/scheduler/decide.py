@@ -148,8 +148,7 @@ class Profile:
     ) -> Decision:
         """Choose the best node for a pod, or say why none fits. Raises PluginError.
 
-        `rng` breaks ties. `extenders` are the responses of external filter and score services, if any are configured.
-        `step_done` times each step for the metrics, and `score_log` gets the scores for the debug log.
+        `extenders` are the responses of external services. `step_done` times each step, and `score_log` logs scores.
         """
         nodes = cluster.nodes
         if not len(nodes):
@@ -165,8 +164,7 @@ class Profile:
             verdict.keep_accepted(extenders, nodes)
         feasible = int(np.count_nonzero(verdict.feasible))
         if not feasible:
-            decision = unschedulable(pod, cluster, verdict)
-            return replace(decision, victims=extenders.victims) if extenders else decision
+            return _with_victims(unschedulable(pod, cluster, verdict), extenders)
 
         # A pod that has preempted others was nominated for the node that they left. It takes that node if it fits.
         nominated = cluster.nominated.of(pod.uid)
@@ -262,6 +260,11 @@ class Profile:
             node = node if found.node is None else found.node
             messages.append(found.message)
         return Remedy(", ".join(filter(None, messages)), node)
+
+
+def _with_victims(decision: Decision, extenders: ExtenderResults | None) -> Decision:
+    """The decision, with the pods that the extenders allow to be preempted."""
+    return replace(decision, victims=extenders.victims) if extenders else decision
 
 
 def _rejected_everywhere(rejection: Rejected, nodes: int) -> Decision:
