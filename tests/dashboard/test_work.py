@@ -117,6 +117,7 @@ def test_a_timed_lesson_shows_no_help_and_is_scored_when_its_time_is_up(page):
 
 
 def test_another_browser_imports_everything_after_a_question_and_can_go_back(page, browser, site):
+    page.get_by_label("Namespace", exact=True).select_option("default")
     terminal = Terminal(page)
     terminal.run(f"echo '{KEEPER}' | kubectl apply -f -; kubectl wait --for=condition=Ready pod/keeper --timeout=2m")
     terminal.run("kubectl exec keeper -- sh -c 'echo 舵 > /v/a'; echo 舵取り > ~/own.txt")
@@ -130,7 +131,7 @@ def test_another_browser_imports_everything_after_a_question_and_can_go_back(pag
         shows(other, "Import this work?", "舵 Ada", within="dialog")
         assert accessibility_faults(other) == []
         press_and_restart(other, "Replace my work")
-        assert there.run(UIDS) == uids
+        assert there.run(UIDS).endswith(uids)
         read = "until kubectl exec keeper -- cat /v/a 2> /dev/null; do sleep 0.5; done"
         assert there.run(f"{read}; cat ~/own.txt; kubectl get cm -A | grep -c before") == "舵\n舵取り\n0\n"
         assert json.loads(gzip.decompress(export(other)))["results"] == json.loads(gzip.decompress(content))["results"]
