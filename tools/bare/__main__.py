@@ -38,7 +38,7 @@ def write_script() -> str:
         else:
             steps.append(f"must {shlex.quote(line)}")
     checks = [f"check_commit git+{URL}", "check_commit ."]
-    return "\n".join([*steps, *checks, "take_new_commit", f"must {shlex.quote(trial[0])}", *checks, ""])
+    return "\n".join([*steps, *checks, "take_new_commit", f"must {shlex.quote(trial[0])}", *checks, "finish", ""])
 
 
 def follow_readme(machine: BareMachine, user: str) -> bool:

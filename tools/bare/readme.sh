@@ -14,7 +14,10 @@ type_line() {
     return "$code"
 }
 
-must() { type_line "$1" || fail "$1"; }
+# The later lines are still typed, so that one long run shows all failures.
+failed=()
+must() { type_line "$1" || failed+=("$1"); }
+finish() { [ ${#failed[@]} = 0 ] || fail "${failed[*]}"; }
 
 # An ordinary user is given the command with which root installs the missing packages, and repeats the line afterwards.
 must_with_packages() {
