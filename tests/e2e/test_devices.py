@@ -170,7 +170,7 @@ class MountingDriver(csi.MockDriver):
 
 
 async def start_device_plugin(node):
-    """A real plugin starts over when the kubelet's socket is made anew."""
+    """A real plugin starts over when the kubelet's socket is made again."""
     root = node.config.root_dir
 
     async def is_listening():

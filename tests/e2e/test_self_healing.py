@@ -1,4 +1,4 @@
-"""What a named cluster keeps or repairs by itself: UDP flows, restarts without an API server, and logs."""
+"""A named cluster heals by itself: UDP flows, restarts without an API server, and logs."""
 
 import json
 import os

@@ -27,7 +27,7 @@ HOST_WIDE_SYSCTLS = {
     "kernel/keys/root_maxkeys": "1000000",
     "kernel/keys/root_maxbytes": "25000000",
 }
-"""What upstream's kubelet writes at its start. No namespace isolates these from the host."""
+"""The sysctls that upstream's kubelet writes at its start. No namespace isolates these from the host."""
 _CONFIGURATION = {
     "apiVersion": "kubelet.config.k8s.io/v1beta1",
     "kind": "KubeletConfiguration",

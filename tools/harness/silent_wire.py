@@ -10,7 +10,7 @@ from kajitori.client.wire import Wire, WireResponse
 class SilentWire:
     def __init__(self, wire: Wire) -> None:
         self.address = wire.address
-        self.unanswered: list[str] = []
+        self.held_requests: list[str] = []
         """The method and path of each request that was sent during a silence."""
         self._wire = wire
         self._responds = asyncio.Event()
@@ -27,7 +27,7 @@ class SilentWire:
 
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         if not self._responds.is_set():
-            self.unanswered.append(f"{method} {target.partition('?')[0]}")
+            self.held_requests.append(f"{method} {target.partition('?')[0]}")
             await self._responds.wait()
         return await self._wire.request(method, target, body, headers)
 

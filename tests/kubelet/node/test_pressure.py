@@ -1,4 +1,4 @@
-"""What finished, evicted and deleted pods free, and that pressure ends with the culprit alone."""
+"""Finished, evicted and deleted pods free their resources, and pressure ends with the culprit alone."""
 
 import json
 from itertools import count

@@ -73,7 +73,7 @@ async def test_a_restart_sends_no_request_but_its_status_and_events(node, issue_
         await node.advance(1)
         assert node.runtime.running("main")
     assert [
-        each for each in wire.unanswered if not each.endswith(("/status", "/events")) and "/events/" not in each
+        each for each in wire.held_requests if not each.endswith(("/status", "/events")) and "/events/" not in each
     ] == []
     assert guard.await_count == 1
 

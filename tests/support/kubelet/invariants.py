@@ -1,4 +1,4 @@
-"""What must hold for every status that a node reports, real or simulated."""
+"""The invariants of every status that a node reports, real or simulated."""
 
 from kajitori.api.meta import condition_is
 from kajitori.api.objects.pods import TERMINAL, is_sidecar

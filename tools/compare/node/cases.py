@@ -50,7 +50,7 @@ class Case:
     code: str = ""
     """Its exit code, if the disturbance makes it exit."""
     grace: str = "3600"
-    """By default, a container that ignores SIGTERM outlasts the trial."""
+    """The default lets a container that ignores SIGTERM outlast the trial."""
     network: str = "host"
     """`pod` gives it a network namespace, which takes most of the time of a pod's start."""
     volume: str = ""

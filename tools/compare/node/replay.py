@@ -43,7 +43,7 @@ class ScriptedRuntime(FakeRuntime):
             self.exit(container_id, int(code))
 
     def _use_volume(self, container_id: str) -> str:
-        """What the container finds in its volume, after a colon."""
+        """The content of the container's volume, after a colon."""
         config = self.configs[container_id]
         for mount in config.mounts:
             if mount.container_path == "/volume":
@@ -75,7 +75,7 @@ class ScriptedRuntime(FakeRuntime):
         return ExecResult(b"", b"", 1 if fails and is_first else 0)
 
     def kill_sandboxes(self) -> None:
-        """As in containerd, the containers keep running."""
+        """Stops the sandboxes. Their containers keep running, as in containerd."""
         for sandbox in list(self.boxes.values()):
             self.boxes[sandbox.id] = replace(sandbox, ready=False)
             self._emit(RuntimeEventKind.EXITED, sandbox.id)

@@ -10,7 +10,7 @@ from kajitori.kubelet.node.machine import memory_bytes
 
 
 def read_headroom(pods: Path, images: Path, cgroups: Iterable[Memory] = ()) -> Headroom:
-    """What is left of each resource. `pods` and `images` are directories on the file systems that hold the pods' files
+    """The free amount of each resource. `pods` and `images` are directories on the file systems of the pods' files
     and the images. Memory also runs out at the limit of each of `cgroups`, where the kernel would kill any process."""
     meminfo = Path("/proc/meminfo").read_text()
     machine = Availability(memory_bytes(meminfo, "MemAvailable"), memory_bytes(meminfo, "MemTotal"))

@@ -46,7 +46,7 @@ async def usage_by_pod(signal: Signal, states: Iterable[PodState], config: Kubel
 
 
 async def wait_for_disk_usage(states: Iterable[PodState], runtime: Runtime, clock: Clock) -> None:
-    """Return when the runtime has measured the layers of these pods anew. By older values, the pod that has just filled
+    """Wait until the runtime measures the layers of these pods again. By older values, the pod that has just filled
     the disk would look innocent. Raises RuntimeFailure."""
     ids = {record.id for state in states for records in state.containers.values() for record in records}
     began_s = clock.now()

@@ -1,4 +1,4 @@
-"""What a pod holds on its node, and which of it is freed when the pod has finished, is evicted or is deleted."""
+"""The resources that a pod holds on its node, and which of them are freed when it finishes, is evicted or deleted."""
 
 from enum import Enum, auto
 
@@ -8,7 +8,7 @@ class Holding(Enum):
     VOLUMES = auto()
     """Mounts, emptyDirs and tokens. The data of claims and host paths stays."""
     WATCHES = auto()
-    """Of the ConfigMaps and Secrets that the pod refers to."""
+    """The watches of the ConfigMaps and Secrets that the pod refers to."""
     CGROUP = auto()
     CONTAINERS = auto()
     """The runtime's containers with their writable layers, and its sandboxes."""

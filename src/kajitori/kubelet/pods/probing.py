@@ -36,7 +36,7 @@ class PodProbes:
         self._record_event = record_event
         self._changed = changed
         self._probers: dict[str, asyncio.Task[None]] = {}
-        """By container id."""
+        """The keys are container IDs."""
 
     def close(self) -> None:
         for task in self._probers.values():

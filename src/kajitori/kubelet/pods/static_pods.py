@@ -35,7 +35,7 @@ LOOK_EVERY_S, NODE_LOOK_S, GATHER_S = 20.0, 2.0, 1.0
 
 @dataclass(slots=True)
 class _Manifest:
-    """What a file held when it was read last."""
+    """A file's content when it was read last."""
 
     time_and_size: tuple[int, int] = (0, 0)
     pod: Object | None = None

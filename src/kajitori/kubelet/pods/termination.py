@@ -56,7 +56,7 @@ def end(state: PodState, now_s: float, plan: Plan) -> None:
         kill_all(state, state.ending_since_s + ending_grace_s(state), plan, now_s)
         return
     if _is_setting_up(state):
-        # What such an action makes after the tear-down would stay for ever.
+        # Anything that such an action makes after the tear-down would stay for ever.
         return
     ready = [sandbox for sandbox in state.sandboxes if sandbox.ready]
     if ready:

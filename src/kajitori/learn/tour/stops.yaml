@@ -65,7 +65,7 @@ stops:
     en: >-
       A Deployment has one ReplicaSet for each version of its template. One call makes one step of a **rolling update**. It scales the new set up as far as `maxSurge` allows, or else the old ones down as far as `maxUnavailable` allows. A first rollout just has no old sets. Each write is a request that begins at stop 1.
     ja: >-
-      Deploymentは、テンプレートのバージョンごとにReplicaSetを1つ持ちます。1回の呼び出しで、**ローリングアップデート**が1歩進みます。`maxSurge`の範囲で新しいReplicaSetを増やし、増やせなければ`maxUnavailable`の範囲で古いものを減らします。初回は、古いものがないだけです。この書き込みも、1番目から始まるリクエストです。
+      Deploymentは、テンプレートのバージョンごとにReplicaSetを1つ持ちます。1回の呼び出しで、**ローリングアップデート**が1歩進みます。`maxSurge`の範囲で新しいReplicaSetを増やし、増やせなければ`maxUnavailable`の範囲で古いものを減らします。初回は古いReplicaSetがありません。この書き込みも、手順1から同じ流れをたどります。
 - name: replicaset
   function: controllers/replicaset.py:ReplicaSetController._sync_replica_set
   upstream: {file: pkg/controller/replicaset/replica_set.go, function: syncReplicaSet}
