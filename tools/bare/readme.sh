@@ -37,7 +37,8 @@ check_page() {
 
 check_dashboard() {
     coproc kajitori dashboard
-    head -n 1 <&"${COPROC[0]}" | grep 'http://127.0.0.1:' || fail "the dashboard printed no URL"
+    read -r url <&"${COPROC[0]}" || true
+    [[ $url == *http://127.0.0.1:* ]] || fail "the dashboard printed no URL"
     kill "$COPROC_PID"
 }
 
