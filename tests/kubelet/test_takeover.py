@@ -1,6 +1,7 @@
 """A new agent counts what runs, ends the orphans, and then admits by age. A pod's content gives it no privilege."""
 
 import json
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -84,13 +85,10 @@ async def test_a_static_pod_that_was_edited_meanwhile_never_runs_twice(node, tmp
 
 
 async def test_a_pod_from_a_page_that_does_not_respond_is_no_orphan(node, monkeypatch):
-    def fail(_self):
-        raise OSError("connection refused")
-
-    monkeypatch.setattr(ManifestUrl, "_fetch", lambda _self: json.dumps(pod_object()).encode())
+    monkeypatch.setattr(ManifestUrl, "_fetch", AsyncMock(return_value=json.dumps(pod_object()).encode()))
     await restart(node, static_pod_url="http://localhost/pods")
     await node.advance(3)
-    monkeypatch.setattr(ManifestUrl, "_fetch", fail)
+    monkeypatch.setattr(ManifestUrl, "_fetch", AsyncMock(side_effect=OSError("connection refused")))
     await restart(node)
     await node.advance(300)
     assert (running(node), await node.exists("web-node-a")) == (["main"], True)

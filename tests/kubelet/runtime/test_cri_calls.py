@@ -301,10 +301,10 @@ async def test_without_cgroups_only_disk_usage_counts(has_cgroups):
         "attributes": {"id": "c"},
         "cpu": {"timestamp": 10**9, **values(usage_core_nano_seconds=2)},
         "memory": values(working_set_bytes=3, usage_bytes=4, rss_bytes=5, page_faults=6, major_page_faults=7),
-        "writable_layer": values(used_bytes=8, inodes_used=9),
+        "writable_layer": {"timestamp": 10 * 10**9, **values(used_bytes=8, inodes_used=9)},
     }
     (found,) = await Peer({"stats": [stats]}, has_cgroups=has_cgroups).runtime.usage()
-    assert dataclasses.astuple(found) == ("c", *(range(1, 8) if has_cgroups else [0] * 7), 8, 9)
+    assert dataclasses.astuple(found) == ("c", *(range(1, 8) if has_cgroups else [0] * 7), 8, 9, 10)
 
 
 IMAGE = {"id": "i", "repo_tags": ["t"], "repo_digests": ["d"], "size": 1, "username": "n"}

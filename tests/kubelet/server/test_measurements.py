@@ -117,7 +117,7 @@ async def test_a_pods_summary_adds_up_its_layer_logs_and_volumes(measured):
             **shared,
             "name": "main",
             "rootfs": DISK | {"usedBytes": 70, "inodesUsed": 7},
-            "logs": directory,
+            "logs": directory | {"inodesUsed": 2},  # with the log file
             "swap": {"time": NOW, "swapUsageBytes": 8},
         }
     ]
@@ -126,7 +126,7 @@ async def test_a_pods_summary_adds_up_its_layer_logs_and_volumes(measured):
         "network": network("eth0"),
         "io": {"time": NOW, "psi": {"some": {"total": 2}}},
         "volume": [directory | {"name": "v"}],
-        "ephemeral-storage": DISK | {"usedBytes": 70 + 2 * pod["volume"][0]["usedBytes"], "inodesUsed": 9},
+        "ephemeral-storage": DISK | {"usedBytes": 70 + 2 * pod["volume"][0]["usedBytes"], "inodesUsed": 10},
     }
 
 
