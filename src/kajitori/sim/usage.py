@@ -53,7 +53,10 @@ class ClusterDemand:
 
     def _on_node(self, change: str, node: Object) -> None:
         cores = amounts((node.get("status") or {}).get("allocatable")).get("cpu", 0) / 1000
-        self.model.put_node(name_of(node), cores, is_lost=change == _DELETED or failure_of(node) == UNREACHABLE)
+        if change == _DELETED:
+            self.model.remove_node(name_of(node))
+        else:
+            self.model.put_node(name_of(node), cores, is_lost=failure_of(node) == UNREACHABLE)
 
     def _on_rules(self) -> None:
         with suppress(BadConfiguration):

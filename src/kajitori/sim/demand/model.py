@@ -74,6 +74,9 @@ class Demand:
         """External metrics that are set from outside, by namespace and name."""
         self._containers, self._selectors = Containers(), SelectorIndex[ObjectKey]()
         self._cores: list[float] = [0.0]
+        self._free_numbers: list[int] = []
+        self._deleted_nodes: set[str] = set()
+        """Nodes that are forgotten when their last pod has gone."""
         self.lost_s: dict[str, float] = {}
         """When each unreachable node was lost."""
         self._on_node: defaultdict[str, dict[str, RunningPod]] = defaultdict(dict)
@@ -86,6 +89,7 @@ class Demand:
         self._recent: deque[Interval] = deque()
 
     def put_node(self, name: str, cores: float, *, is_lost: bool = False) -> None:
+        self._deleted_nodes.discard(name)
         number = self._node_number(name)
         if self._cores[number] == cores and is_lost == (name in self.lost_s):
             return
@@ -96,6 +100,20 @@ class Demand:
         else:
             self.lost_s.pop(name, None)
         self._update_endpoints(name)
+
+    def remove_node(self, name: str) -> None:
+        """The node is lost, and is forgotten when no pod runs on it."""
+        self.put_node(name, self._cores[self._node_number(name)], is_lost=True)
+        self._deleted_nodes.add(name)
+        self._forget_if_unused(name)
+
+    def _forget_if_unused(self, node: str) -> None:
+        # Whoever follows the intervals keeps sums by a node's number, which another node must then not take over.
+        if node in self._deleted_nodes and not self._on_node.get(node) and self.on_interval is None:
+            self._deleted_nodes.remove(node)
+            self._on_node.pop(node, None)
+            del self.lost_s[node]
+            self._free_numbers.append(self.node_numbers.pop(node))
 
     def put_load(self, key: ObjectKey, load: Load | None) -> None:
         """None removes it."""
@@ -146,9 +164,10 @@ class Demand:
         del self._on_node[node_name(pod.document)][uid]
         for slot in pod.slots:
             self._containers.remove(slot)
+        self._forget_if_unused(node_name(pod.document))
 
     def pods_on(self, node: str) -> Collection[RunningPod]:
-        return self._on_node[node].values()
+        return self._on_node.get(node, {}).values()
 
     def by_node(self, amounts: Floats) -> Floats:
         """The sums of the containers' amounts, by the numbers of their nodes."""
@@ -314,8 +333,11 @@ class Demand:
         """A node that is not known has no cores."""
         if name not in self.node_numbers:
             self._begin_change()
-            self.node_numbers[name] = len(self._cores)
-            self._cores.append(0.0)
+            if not self._free_numbers:
+                self._free_numbers.append(len(self._cores))
+                self._cores.append(0.0)
+            self.node_numbers[name] = self._free_numbers.pop()
+            self._cores[self.node_numbers[name]] = 0.0
         return self.node_numbers[name]
 
     def _begin_change(self) -> None:
