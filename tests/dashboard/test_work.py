@@ -66,6 +66,11 @@ def edited(content, **fields):
     return gzip.compress(json.dumps(json.loads(gzip.decompress(content)) | fields).encode(), 1)
 
 
+def solved_steps(content):
+    results = json.loads(gzip.decompress(content))["results"]
+    return {f"{lesson['name']} {step + 1}" for lesson in results for step in lesson["solved"]}
+
+
 def test_the_first_screen_shows_the_whole_cluster_and_where_to_start(page):
     expect(page.locator(".node .pod")).to_have_count(3)
     expect(page.locator(".diagram")).to_be_in_viewport(ratio=1)
@@ -93,6 +98,7 @@ def test_a_lesson_has_its_own_folder_and_restoring_a_file_keeps_the_edits(page):
     assert terminal.run("pwd; cd ~/lesson-pods").endswith("/\n")
     panel.solve()
     assert terminal.run("cat ~/pod.yaml").endswith("mine\n")
+    assert "pods 1" in solved_steps(export(page))
 
 
 def test_a_timed_lesson_shows_no_help_and_is_scored_when_its_time_is_up(page):
@@ -192,7 +198,7 @@ def test_a_teacher_sees_who_has_finished_which_step_without_a_cluster(page, brow
     rows = {row["name"]: row for row in csv.DictReader(text.splitlines(keepends=True))}
     assert rows.keys() == {f"'{names[0]}", f"'{names[1]}", MARKUP, "舵 Ada"}
     finished = {name: [step for step, mark in list(row.items())[4:] if mark == "1"] for name, row in rows.items()}
-    assert finished[MARKUP] == ["pods 2"] and finished["舵 Ada"] == ["pods 1", "ckad-practice 10"]
+    assert finished[MARKUP] == ["pods 2"] and set(finished["舵 Ada"]) == solved_steps(content)
 
 
 def test_on_a_phone_a_tap_puts_a_command_on_the_prompt_and_does_not_run_it(page):
