@@ -160,7 +160,8 @@ def serve_with(tls, scenario):
 
 async def shown(port, folder, name=None):
     """The common name of the certificate that a client gets when it asks for this server name."""
-    context = client_context(folder)
+    context = ssl.create_default_context(cafile=folder / "ca.crt")  # the name only chooses the certificate
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.check_hostname = False
     _, writer = await asyncio.open_connection("127.0.0.1", port, ssl=context, server_hostname=name or "")
     der = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
