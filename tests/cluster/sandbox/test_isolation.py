@@ -48,18 +48,21 @@ def test_the_hosts_settings_are_visible_and_its_node_state_is_not(isolated, tmp_
     isolated()
     for name in ("etc/hosts", "run/user", "var/lib/kubelet/config.json"):
         assert (tmp_path / name).resolve() == tmp_path / "run/host" / name
-    for name in ("etc/resolv.conf", "run/systemd", "var/log/pods", "var/lib/kubelet/pods", "var/lib/kubelet/seccomp"):
+    for name in ("etc/resolv.conf", "run/systemd", "var/lib/kubelet/pods", "var/lib/kubelet/seccomp"):
         assert not os.path.lexists(tmp_path / name)
+    assert not (tmp_path / "var/log/pods").is_symlink()
     assert (tmp_path / "etc/mtab").resolve() == tmp_path / "proc/mounts"
     assert {path.name for path in (tmp_path / "etc/cni").iterdir()} == {"net.d", "bin"}
 
 
 @pytest.mark.parametrize("is_root", [False, True])
-def test_state_is_in_memory_except_for_the_data_directory(isolated, is_root):
+def test_state_is_in_memory_except_for_the_data_directory_and_pod_logs(isolated, tmp_path, is_root):
+    logs = tmp_path / "var/lib/kajitori/own/.sandbox/log"
     bound = ("var/lib/kajitori", "sys/fs/cgroup", *["sys/fs/bpf"] * is_root)
     assert isolated(is_root=is_root) == {
         **dict.fromkeys(("etc", "var/lib", "var/log"), ("tmpfs", "tmpfs")),
         **{name: (f"/{name}", MS_BIND | MS_REC) for name in bound},
+        **{f"var/log/{name}": (str(logs / name), MS_BIND | MS_REC) for name in ("pods", "containers")},
         "sys": ("sysfs", "sysfs"),
         ".": ("none", MS_SHARED | MS_REC),
     }
