@@ -108,7 +108,7 @@ class Demand:
         self._forget_if_unused(name)
 
     def _forget_if_unused(self, node: str) -> None:
-        # Whoever follows the intervals keeps sums by a node's number, which another node must then not take over.
+        # A meter of the intervals keeps sums by a node's number, which another node must then not take over.
         if node in self._deleted_nodes and not self._on_node.get(node) and self.on_interval is None:
             self._deleted_nodes.remove(node)
             self._on_node.pop(node, None)
