@@ -68,7 +68,7 @@ class ExpiredToken(Expired):
 
 
 _REJECTION = "field label not supported: {}"
-_REJECTION_BY_NAME = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
+REJECTION_BY_NAME = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
 """The rejection by built-in kinds without selectable fields of their own."""
 
 
@@ -142,7 +142,7 @@ def selection_of(resource: Resource, context: RequestContext, options: ListOptio
         has_only_name = not custom and known == {"metadata.name"}
         if resource.namespaced or has_only_name:
             known |= {"metadata.namespace"}
-        fields.check(known, resource.selector_refusal or (_REJECTION_BY_NAME if has_only_name else _REJECTION))
+        fields.check(known, resource.selector_refusal or (REJECTION_BY_NAME if has_only_name else _REJECTION))
         fields = fields.renamed(own)
     namespace = (context.namespace or fields.required("metadata.namespace") or "") if resource.namespaced else ""
     name = context.name if context.attributes.verb == "watch" else ""

@@ -19,6 +19,7 @@ from kajitori.apiserver.requests.negotiation import accepted
 from kajitori.apiserver.requests.rejections import method_not_allowed
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
+from kajitori.apiserver.rest.reading import REJECTION_BY_NAME
 from kajitori.apiserver.rest.rendering import list_response, object_response
 from kajitori.apiserver.rest.unstored import only
 from kajitori.apiserver.streams.node_measurements import Measuring, NodeMeasurements
@@ -28,7 +29,6 @@ from kajitori.kit.once import once
 GROUP, VERSION = "metrics.k8s.io", "v1beta1"
 # The time over which a kubelet averages CPU usage.
 _WINDOW = "10s"
-_UNKNOWN_FIELD = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
 
 
 def _usage_column(resource_name: str) -> Column:
@@ -149,7 +149,7 @@ def _selected(objects: Iterable[Object], context: RequestContext) -> list[Object
         raise method_not_allowed()
     labels = parse_label_selector(context.attributes.label_selector)
     fields = parse_field_selector(context.query.get("fieldSelector"))
-    fields.check(("metadata.name", "metadata.namespace"), _UNKNOWN_FIELD)
+    fields.check(("metadata.name", "metadata.namespace"), REJECTION_BY_NAME)
     return [
         obj
         for obj in objects
