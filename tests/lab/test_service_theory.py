@@ -20,7 +20,8 @@ COSTS = {
 
 
 def metrics(**service):
-    return simulated(with_service(**service)).metrics
+    """By default, a pod has one whole core, which no quota interrupts."""
+    return simulated(with_service(**{"cpu": 1} | service)).metrics
 
 
 def response_times_s(arrivals_s, services_s):
@@ -29,13 +30,29 @@ def response_times_s(arrivals_s, services_s):
     return drift_s - np.minimum.accumulate(drift_s) + services_s
 
 
+def throttled_response_times_s(arrivals_s, costs_s, limit):
+    """One thread that may use `limit` of each period of 100 ms, as under the kernel's CFS quota."""
+    now_s, period, quota_s, times_s = 0.0, 0, limit / 10, []
+    for arrival_s, cost_s in zip(arrivals_s.tolist(), costs_s.tolist(), strict=True):
+        now_s, left_s = max(now_s, arrival_s), cost_s
+        while left_s:
+            if now_s >= (period + 1) / 10:
+                period, quota_s = max(period + 1, int(10 * now_s)), limit / 10
+            spent_s = min(left_s, quota_s, (period + 1) / 10 - now_s)
+            left_s, quota_s = left_s - spent_s, quota_s - spent_s
+            now_s = (period + 1) / 10 if left_s else now_s + spent_s
+        times_s.append(now_s - arrival_s)
+    return np.array(times_s)
+
+
 def poisson(rng, rate, from_s, until_s):
     return np.sort(rng.uniform(from_s, until_s, rng.poisson(rate * (until_s - from_s))))
 
 
 @pytest.mark.parametrize("load", LOADS)
 def test_each_pod_is_an_m_m_1_queue(load):
-    found, mean_ms = metrics(requests=3 * 100 * load, replicas=3), 10 / (1 - load)
+    found = metrics(requests=3 * 100 * load, replicas=3, cpuPerRequest={"exponential": "10ms"})
+    mean_ms = 10 / (1 - load)
     assert found["latency_mean_ms"] == pytest.approx(mean_ms, rel=0.01)
     assert found["latency_p50_ms"] == pytest.approx(mean_ms * math.log(2), rel=0.01)
     assert found["latency_p99_ms"] == pytest.approx(mean_ms * math.log(100), rel=0.01)
@@ -46,8 +63,8 @@ def test_each_pod_is_an_m_m_1_queue(load):
 @pytest.mark.parametrize("load", LOADS)
 @pytest.mark.parametrize(("cost", "variance"), [("constant", 0), ("uniform", 1 / 3), ("lognormal", math.e - 1)])
 def test_the_mean_is_that_of_pollaczek_and_khinchine(load, cost, variance):
-    expected_ms = 10 * (1 + load * (1 + variance) / (2 * (1 - load)))
-    found = metrics(requests=100 * load, cpuPerRequest=COSTS[cost][0])
+    expected_ms = 5 * (1 + load * (1 + variance) / (2 * (1 - load)))
+    found = metrics(requests=200 * load, cpuPerRequest=COSTS[cost][0])
     assert found["latency_mean_ms"] == pytest.approx(expected_ms, rel=0.03)
 
 
@@ -55,11 +72,23 @@ def test_the_mean_is_that_of_pollaczek_and_khinchine(load, cost, variance):
 @pytest.mark.parametrize("cost", COSTS)
 def test_percentiles_are_near_those_of_single_requests(load, cost):
     rng, (written, draw) = np.random.default_rng(1), COSTS[cost]
-    arrivals_s = poisson(rng, 100 * load, 0, 10_000)
-    times_ms = 1000 * response_times_s(arrivals_s, 2 * draw(rng, len(arrivals_s)))
-    found = metrics(requests=100 * load, cpuPerRequest=written)
+    arrivals_s = poisson(rng, 200 * load, 0, 5000)
+    times_ms = 1000 * response_times_s(arrivals_s, draw(rng, len(arrivals_s)))
+    found = metrics(requests=200 * load, cpuPerRequest=written)
     assert found["latency_mean_ms"] == pytest.approx(times_ms.mean(), rel=0.05)
     assert found["latency_p99_ms"] == pytest.approx(np.percentile(times_ms, 99), rel=0.25)
+
+
+@pytest.mark.parametrize("load", [0.3, 0.6, 0.8])
+@pytest.mark.parametrize("limit", [0.1, 0.25, 0.5])
+def test_a_limit_below_one_core_is_near_the_quota_of_the_kernel(limit, load):
+    rng, rate = np.random.default_rng(1), 200 * limit * load
+    arrivals_s = poisson(rng, rate, 0, 40_000 / rate)
+    times_ms = 1000 * throttled_response_times_s(arrivals_s, rng.exponential(0.005, len(arrivals_s)), limit)
+    found = metrics(requests=rate, cpu=limit)
+    assert found["latency_mean_ms"] == pytest.approx(times_ms.mean(), rel=0.35)
+    assert found["latency_p99_ms"] == pytest.approx(np.percentile(times_ms, 99), rel=0.35)
+    assert 0.5 < found["latency_p50_ms"] / np.median(times_ms) < 2
 
 
 def test_a_pod_with_several_cores_is_near_an_m_m_c_queue():
@@ -83,15 +112,15 @@ def test_the_latency_of_an_overload_is_that_of_single_requests():
     rng, times_s = np.random.default_rng(1), []
     for _ in range(40):
         arrivals_s = np.concatenate([poisson(rng, 120, 0, 60), poisson(rng, 60, 60, 300)])
-        times_s.append(response_times_s(arrivals_s, rng.exponential(0.01, len(arrivals_s))))
+        times_s.append(throttled_response_times_s(arrivals_s, rng.exponential(0.005, len(arrivals_s)), 0.5))
     times_ms = 1000 * np.concatenate(times_s)
-    found = metrics(requests={"steps": {"0s": 120, "1m": 60}}, timeout="1m", duration="5m", slo="1s")
+    found = metrics(requests={"steps": {"0s": 120, "1m": 60}}, timeout="1m", duration="5m", slo="1s", cpu=0.5)
     assert found["latency_mean_ms"] == pytest.approx(times_ms.mean(), rel=0.05)
     assert found["latency_p95_ms"] == pytest.approx(np.percentile(times_ms, 95), rel=0.05)
     assert found["late_percent"] == pytest.approx(100 * (times_ms > 1000).mean(), rel=0.05)
 
 
 def test_requests_beyond_the_timeout_fail():
-    run = simulated(with_service(requests=125, timeout="2s"))
+    run = simulated(with_service(requests=125, timeout="2s", cpu=1, cpuPerRequest={"exponential": "10ms"}))
     assert run.metrics["failed_percent"] == pytest.approx(100 * (25 * 600 - 200) / (125 * 600))
     assert run.requests["latency_mean_ms"][-1] == pytest.approx(2010)

@@ -9,6 +9,8 @@ import numpy as np
 from kajitori.sim.demand.load import Cost, Load
 from kajitori.sim.demand.series import Floats
 
+QUOTA_PERIOD_S = 0.1
+"""The kernel enforces a CPU limit as a quota for each such period: the default of the kubelet's cpuCFSQuotaPeriod."""
 _GRID_POINTS = 256
 _MOMENTS = (np.arange(8) + 0.5) / 8
 """The parts of a step at which a backlog that grows or shrinks is sampled."""
@@ -40,38 +42,63 @@ class QueueStates(NamedTuple):
     """The mean of the further wait."""
     busy_share: Floats
     speed: Floats
-    """The cores that work on one request: 1 at most."""
+    """The cores that work on one request in the long run: 1 at most."""
+    quota_share: Floats
+    """`speed` as a share of the speed without the container's CPU limit."""
+
+
+class _Tail(NamedTuple):
+    """A term of the distribution of even times: so many requests take `fixed_s` plus an exponential time."""
+
+    requests: Floats
+    """Negative in one of the two terms of a sum of exponential times."""
+    fixed_s: Floats
+    random_s: Floats
+    quota_share: Floats
 
 
 class ModelResponses:
-    """A response time is the delay behind the backlog, an exponential wait if the container is busy, and the service
-    time. That is exact for M/M/1. Other service times are matched in their mean and variance."""
+    """The even time of a request is its response time in a container that always works at `speed`: the delay behind the
+    backlog, an exponential wait if the container is busy, and the service time. That is exact for M/M/1. Other service
+    times are matched in their mean and variance.
+
+    A CPU limit lets a container work at full speed until it has used one period's quota, like a token bucket of that
+    size. The first QUOTA_PERIOD_S of an even time therefore shrink by the factor `quota_share`.
+    """
 
     def __init__(self, states: Floats, load: Load) -> None:
         """`states` has the rows of QueueStates."""
         self._cost = load.cost
-        rows = _with_sampled_delays(QueueStates(*states), load.timeout_s)
-        self._served, self._delay_s, self._wait_s, self._busy_share, self._speed = _merged(rows)
+        self._rows = _merged(_with_sampled_delays(QueueStates(*states), load.timeout_s))
 
     @property
     def total_s(self) -> float:
-        return float(self._served @ (self._delay_s + self._wait_s + self._cost.mean_s / self._speed))
+        total_s = 0.0
+        for requests, fixed_s, random_s, quota_share in self._tails():
+            left_s = np.maximum(QUOTA_PERIOD_S - fixed_s, 0)
+            in_first_period_s = QUOTA_PERIOD_S - left_s - random_s * np.expm1(-left_s / random_s)
+            total_s += float(requests @ (fixed_s + random_s - (1 - quota_share) * in_first_period_s))
+        return total_s
 
     def slower_than(self, times_s: Floats) -> Floats:
-        found = np.zeros(len(times_s))
-        for start in range(0, len(self._served), _STATES_AT_ONCE):
-            some = slice(start, start + _STATES_AT_ONCE)
-            busy, speed = self._busy_share[some], self._speed[some]
-            wait_s = self._wait_s[some] / np.maximum(busy, _TINY_S) + _TINY_S
+        found, times_s = np.zeros(len(times_s)), times_s[:, None]
+        for requests, fixed_s, random_s, quota_share in self._tails():
+            even_s = np.minimum(times_s / quota_share, times_s + (1 - quota_share) * QUOTA_PERIOD_S)
+            found += np.exp(np.minimum(fixed_s - even_s, 0) / random_s) @ requests
+        return found
+
+    def _tails(self) -> Iterator[_Tail]:
+        for start in range(0, self._rows.shape[1], _STATES_AT_ONCE):
+            served, delay_s, mean_wait_s, busy, speed, quota_share = self._rows[:, start : start + _STATES_AT_ONCE]
+            wait_s = mean_wait_s / np.maximum(busy, _TINY_S) + _TINY_S
             for phase in _phases(self._cost):
-                left_s = np.maximum(times_s[:, None] - (self._delay_s[some] + phase.fixed_s / speed), 0)
+                requests, fixed_s = phase.share * served, delay_s + phase.fixed_s / speed
                 service_s = phase.random_s / speed + _TINY_S
                 # The formula for the sum of two exponential times divides by the difference of their means.
                 other_s = np.where(np.abs(wait_s - service_s) < 1e-5 * service_s, 1.0001 * service_s, wait_s)
-                of_wait = busy * other_s / (other_s - service_s)
-                tails = (1 - of_wait) * np.exp(-left_s / service_s) + of_wait * np.exp(-left_s / other_s)
-                found += phase.share * (tails @ self._served[some])
-        return found
+                waiting = requests * busy * other_s / (other_s - service_s)
+                yield _Tail(requests - waiting, fixed_s, service_s, quota_share)
+                yield _Tail(waiting, fixed_s, other_s, quota_share)
 
 
 class _Phase(NamedTuple):
@@ -92,8 +119,9 @@ def _phases(cost: Cost) -> Iterator[_Phase]:
 
 
 def _with_sampled_delays(states: QueueStates, timeout_s: float) -> Floats:
-    """The rows served, delay, random wait, busy share and speed. A state with a backlog becomes several."""
-    rows = np.array([states.served, states.first_delay_s, states.random_wait_s, states.busy_share, states.speed])
+    """The rows of the states, with one delay in place of two. A state with a backlog becomes several."""
+    served, delay_s, _, *others = states
+    rows = np.array([served, delay_s, *others])
     has_backlog = (states.first_delay_s > 0) | (states.last_delay_s > 0)
     if not has_backlog.any():
         return rows

@@ -228,8 +228,9 @@ class Demand:
         wanted = np.minimum(base * layout.is_reachable + offered + backlog / span_s, containers.cpu_limit)
         cores = np.array(self._cores)
         cpu, idle = share_cpu(wanted, containers.weight, containers.node, cores)
-        available = np.minimum(np.maximum(cpu + idle[containers.node], layout.guaranteed), containers.cpu_limit)
-        capacity = np.maximum(available - base, _STALLED)
+        available = np.maximum(cpu + idle[containers.node], layout.guaranteed)
+        capacity = np.maximum(np.minimum(available, containers.cpu_limit) - base, _STALLED)
+        speed, unlimited_speed = np.minimum(capacity, 1), np.minimum(np.maximum(available - base, _STALLED), 1)
         after = advance_queues(backlog, containers.work, offered, capacity, layout.residual_s, layout.timeout_s, span_s)
         containers.backlog, containers.work = after.backlog.copy(), after.work
         dropped_share = np.minimum(after.dropped / (offered * span_s + 1e-12), 1)
@@ -239,7 +240,8 @@ class Demand:
             last_delay_s=after.unbounded_backlog / capacity,
             random_wait_s=(after.work - after.backlog) / capacity,
             busy_share=after.busy_share,
-            speed=np.minimum(capacity, 1),
+            speed=speed,
+            quota_share=speed / unlimited_speed,
         )
         memory = self._memory(self.time_s, until_s)
         return Interval(
