@@ -274,7 +274,7 @@ def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None
     """Plan the next step of each stop that has a reason in `state.stops`."""
     for record in state.running():
         container = container_named(state.spec, record.name) or {}
-        if container and has_changed(container, record):
+        if container and has_changed(container, record) and not _is_starting_sidecar(state, container, record):
             state.request_stop(record, StopReason.NEW_DEFINITION)
         reason = state.stops.get(record.id)
         if reason is None or _is_stopped_elsewhere(state, record, reason):
@@ -287,6 +287,12 @@ def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None
         if record.state is ContainerState.UNKNOWN:
             # The container may still run, and only one that is known to have ended is replaced.
             plan.actions.append(StopContainer(record.id, record.name, STOP_MIN_S, 0.0))
+
+
+def _is_starting_sidecar(state: PodState, container: Object, record: ContainerRecord) -> bool:
+    """Whether this is a sidecar whose startup probe has yet to pass. Like an init container, it keeps its image until
+    the probe has passed or failed."""
+    return is_sidecar(container) and "startupProbe" in container and not is_started(state, record)
 
 
 def _is_stopped_elsewhere(state: PodState, record: ContainerRecord, reason: StopReason) -> bool:

@@ -82,14 +82,27 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
 
 
 def _status_of(state: PodState, container: Object, field: str, old: Object, ending: bool) -> Object:
-    """The container's status. One that was reported as permanently terminated keeps that status, though it may run
-    again in a new sandbox, because the API server rejects any other."""
+    """The container's status to report: its current one, or the reported one where that has to stay."""
     status = container_status(state, container, ending=ending)
     reported = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)
-    ended = ((reported or {}).get("state") or {}).get("terminated")
-    if reported is None or ended is None or "terminated" in status["state"] or may_restart_all(state.spec):
+    if reported is None:
         return status
+    if _has_stopped_before_others(state, status, reported):
+        # Upstream shows the exits only after the last one. A helper that exits at once must not take the pod out of
+        # its Services' serving endpoints while the server beside it still drains. A probe would fail, though.
+        return reported | {"ready": False} if "readinessProbe" in container else reported
+    ended = (reported.get("state") or {}).get("terminated")
+    if ended is None or "terminated" in status["state"] or may_restart_all(state.spec):
+        return status
+    # After an exit that the policy does not restart, the API server rejects a run in a new sandbox.
     return status if restarts_after(state.spec, container, ended.get("exitCode") or 0) else reported
+
+
+def _has_stopped_before_others(state: PodState, status: Object, reported: Object) -> bool:
+    """Whether the pod is being stopped, and this container has exited since its last report while others still run."""
+    is_being_stopped = (state.is_leaving or state.end is not None) and any(state.running())
+    has_just_exited = "running" in (reported.get("state") or {}) and "terminated" in status["state"]
+    return is_being_stopped and has_just_exited
 
 
 def is_own(condition: Object) -> bool:
