@@ -40,13 +40,14 @@ async def call_authorizer(url, folder):
 @pytest.mark.parametrize("call", [call_admission_webhook, call_authorizer])
 async def test_a_redirect_is_followed_only_within_the_server_and_not_without_end(call, tmp_path):
     def respond(request):
-        moved = {"/slash": f"{peer.url}/slash/", "/away": other.url, "/loop": "loop"}.get(request.path.split("?")[0])
+        targets = {"/slash": f"{peer.url}/slash/", "/away": other.url, "/loop": "loop", "/file": "file:///hook"}
+        moved = targets.get(request.path.split("?")[0])
         return Redirect(moved, 307) if moved else {}
 
     with Peer(respond, SETUP) as peer, Peer(respond, SETUP) as other:
         await call(f"{peer.url}/slash", tmp_path)
         assert (peer.requests[-1].path, peer.requests[-1].body.strip()) == ("/slash/", b"{}")
-        for path in ("/away", "/loop"):
+        for path in ("/away", "/loop", "/file"):
             with pytest.raises((CallFailed, RemoteError), match="307"):
                 await call(peer.url + path, tmp_path)
         assert other.requests == []

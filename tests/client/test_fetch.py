@@ -1,12 +1,14 @@
 """Fetching a URL from awkward servers, and where its credentials may go."""
 
 import asyncio
+from dataclasses import replace
 
 import orjson
 import pytest
 
 from kajitori.client.fetch import REDIRECTS_MAX, Fetch, FetchError, fetch_url, fetch_url_blocking
 from kajitori.kit.clock import VirtualClock
+from tests.support.client.front import serving
 from tools.harness.awkward_peers import HABITS, Peer, Redirect
 from tools.harness.certificate_forms import ca, signed_by
 
@@ -82,6 +84,20 @@ async def test_a_proxy_gets_the_whole_url_of_a_plain_request(monkeypatch):
         monkeypatch.setenv("HTTP_PROXY", proxy.url.replace("//", "//a:b@"))
         monkeypatch.setenv("NO_PROXY", "other.invalid")
         assert await fetch("http://pods.invalid/list") == ["http://pods.invalid/list", "Basic YTpi"]
+
+
+@pytest.mark.parametrize(("scheme", "server"), [("http", "PROXY"), ("https", "TLS_PROXY"), ("socks5", "PROXY")])
+def test_a_server_behind_a_proxy_is_verified_through_the_tunnel(scheme, server, tmp_path, monkeypatch):
+    with serving(tmp_path) as front:
+        monkeypatch.setenv("HTTPS_PROXY", f"{scheme}://127.0.0.1:{front.ports[server]}")
+        monkeypatch.setenv("NO_PROXY", "other.invalid")
+        request = Fetch("https://api.localhost/probe", cas=(tmp_path / "ca.crt").read_bytes())
+        assert orjson.loads(fetch_url_blocking(request)) == {"ok": True}
+        tunnel, received = front.seen
+        assert "api.localhost" in str(tunnel) and received["host"] == ["api.localhost"]
+        with pytest.raises(FetchError, match=r"not issuer\.invalid"):
+            fetch_url_blocking(replace(request, url="https://issuer.invalid/probe"))
+        assert "issuer.invalid" in str(front.seen[-1]) and len(front.seen) == 3
 
 
 async def test_blocking_code_can_fetch_although_its_thread_has_an_event_loop():

@@ -49,10 +49,21 @@ async def open_streams(address: Address) -> tuple[asyncio.StreamReader, asyncio.
             return await asyncio.open_connection(address.host, address.port, ssl=address.tls, server_hostname=name)
         reader, writer = await address.proxy.open_tunnel(address.host, address.port)
         if address.tls:
-            await writer.start_tls(address.tls, server_hostname=name)
+            await _start_tls_in_tunnel(writer, address.tls, name)
     except OSError as error:
         raise Disconnected(f"{address}: cannot connect: {_reason(error)}") from error
     return reader, writer
+
+
+async def _start_tls_in_tunnel(writer: asyncio.StreamWriter, tls: ssl.SSLContext, name: str | None) -> None:
+    """Shake hands with the server at the other end of a proxy's tunnel. Raises OSError."""
+    try:
+        await writer.start_tls(tls, server_hostname=name)
+    except TypeError as error:
+        # Debian 12's asyncio raises this while it closes a tunnel that is TLS itself, and so hides why it closes it.
+        if isinstance(error.__context__, OSError):
+            raise error.__context__ from None
+        raise
 
 
 class Connection(asyncio.Protocol):

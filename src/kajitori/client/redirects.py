@@ -32,4 +32,5 @@ def redirect_within_server(url: str, status: int, headers: Mapping[str, str]) ->
     if status not in OF_ANY_METHOD or not headers.get("location"):
         return ""
     moved = urljoin(url, headers["location"])
-    return moved if origin_of(moved) == origin_of(url) else ""
+    is_same_server = urlsplit(moved).scheme == urlsplit(url).scheme and origin_of(moved) == origin_of(url)
+    return moved if is_same_server else ""
