@@ -3,6 +3,7 @@
 import gc
 import threading
 
+import numpy as np
 import pytest
 from gymnasium.error import ResetNeeded
 from gymnasium.utils.env_checker import check_env
@@ -16,6 +17,11 @@ JOBS = {
     "nodes": [{"count": 3, "cpu": 8}],
     "workload": [{"count": 30, "every": {"exponential": "10s"}, "duration": "1m", "cpu": {"choice": [1, 2, 4]}}],
 }
+QUEUED = {
+    "nodes": [{"count": 2, "cpu": 4}],
+    "workload": [JOBS["workload"][0] | {"duration": {"uniform": ["10s", "2m"]}}],
+    "policies": [{"name": "las", "args": {"thresholds": [100]}}],
+}
 
 
 class Threshold(lab.ReplicaAgent):
@@ -26,6 +32,19 @@ class Threshold(lab.ReplicaAgent):
 class Fullest(lab.PlacementAgent):
     def act(self, observation):
         return (observation[:, 0] * observation[:, 1]).argmax()
+
+
+class Shortest(lab.QueueAgent):
+    slots = 30
+
+    def act(self, observation):
+        return np.where(observation[:, 0], observation[:, 4], np.inf).argmin()
+
+
+class ShortestThatFits(lab.Sjf):
+    def schedule(self, queue):
+        for job in queue.candidates():
+            queue.start(job)
 
 
 def episode(env, agent, seed):
@@ -39,15 +58,24 @@ def episode(env, agent, seed):
     return rewards, truncated, info["metrics"]
 
 
-@pytest.mark.parametrize("experiment", [SERVICE, JOBS], ids=["replicas", "placement"])
-def test_it_passes_the_checks_of_gymnasium(experiment):
-    with lab.environment(experiment) as env:
+@pytest.mark.parametrize(
+    ("experiment", "agent"),
+    [(SERVICE, None), (JOBS, None), (QUEUED, Shortest())],
+    ids=["replicas", "placement", "queue"],
+)
+def test_it_passes_the_checks_of_gymnasium(experiment, agent):
+    with lab.environment(experiment, agent) as env:
         check_env(env, skip_render_check=True)
 
 
 @pytest.mark.parametrize(
     ("experiment", "agent", "mode"),
-    [(SERVICE, Threshold(), "fast"), (JOBS, Fullest(), "fast"), (SERVICE | {"duration": "1m"}, Threshold(), "full")],
+    [
+        (SERVICE, Threshold(), "fast"),
+        (JOBS, Fullest(), "fast"),
+        (QUEUED, Shortest(), "fast"),
+        (SERVICE | {"duration": "1m"}, Threshold(), "full"),
+    ],
 )
 def test_a_seed_repeats_an_episode_and_a_run_of_the_agent_equals_it(experiment, agent, mode):
     with lab.environment(experiment, agent, mode=mode) as env:
@@ -72,6 +100,42 @@ def test_a_pod_goes_to_another_node_if_it_does_not_fit():
         assert env.step(0)[0][:, 1].max() <= 1.5
         with pytest.raises(ValueError, match="from 0 to 2"):
             env.step(3)
+
+
+def test_the_actions_are_the_start_order_and_the_rewards_add_up_to_the_slowdown():
+    with lab.environment(QUEUED, Shortest()) as env:
+        rewards, _, metrics = episode(env, Shortest(), 1)
+    expected = simulated(QUEUED, policies=[ShortestThatFits]).metrics["slowdown_mean"]
+    assert metrics["slowdown_mean"] == pytest.approx(expected) and expected > 1.5
+    assert sum(rewards) == pytest.approx(-30 * (expected - 1))
+
+
+def test_an_agent_that_always_waits_runs_one_job_at_a_time():
+    class Waiting(lab.QueueAgent):
+        def act(self, observation):
+            return self.slots
+
+    jobs = simulated(QUEUED, policies=[Waiting]).jobs
+    assert set(jobs["outcome"]) == {"succeeded"} and (jobs["started_s"][1:] >= jobs["ended_s"][:-1]).all()
+    with pytest.raises(lab.BadConfiguration, match="no queue to replace"):
+        lab.environment(JOBS, Waiting())
+
+
+def test_a_step_may_evict_pods_for_a_new_placement_but_not_change_the_nodes():
+    class Evicting(lab.Step):
+        def step(self, cluster):
+            if cluster.now_s == 30:
+                cluster.evict(cluster.running[0])
+
+    class Adding(lab.Step):
+        def step(self, cluster):
+            cluster.add_node("node")
+
+    evicting, adding = ([{"name": "a", "step": {"use": step, "every": "30s"}}] for step in (Evicting, Adding))
+    with lab.environment(JOBS, policies=evicting) as env:
+        assert episode(env, Fullest(), 1)[2]["evictions"] == 1
+    with lab.environment(JOBS, policies=adding) as env, pytest.raises(RunFailed, match="must not add or remove"):
+        episode(env, Fullest(), 1)
 
 
 def test_an_error_of_the_agent_reaches_the_caller():

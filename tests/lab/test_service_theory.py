@@ -20,7 +20,7 @@ COSTS = {
 
 
 def metrics(**service):
-    """By default, a pod has one whole core, which no quota interrupts."""
+    """The metrics of a service whose pods have one core by default, which no quota interrupts."""
     return simulated(with_service(**{"cpu": 1} | service)).metrics
 
 

@@ -144,6 +144,31 @@ def test_a_plugin_reads_the_usage_of_nodes(mode):
     assert run.nodes["cpu_used_percent"] == pytest.approx([25, 100 * (0.3 * 40 + 20) / 480])
 
 
+class Watching(lab.Step):
+    def __init__(self):
+        self.seen = {}
+
+    def step(self, cluster):
+        self.seen[cluster.now_s] = [cluster.cpu_used_milli(each) for each in (*cluster.nodes, *cluster.running)]
+
+
+@pytest.mark.parametrize(("utilization", "each"), [(None, 1000), (0.25, 250)])
+def test_a_step_reads_the_usage_of_nodes_and_jobs(utilization, each):
+    workload, step = [{"cpu": 1, "gang": 3, "utilization": utilization}], Watching()
+    experiment = {"nodes": [{"cpu": 2}, {"name": "small", "cpu": 1}], "workload": workload, "duration": "1m"}
+    simulated(experiment, policies=[{"name": "watch", "step": {"use": step, "every": "1m"}}])
+    assert step.seen == {60: pytest.approx([2 * each, each, 3 * each])}
+
+
+@pytest.mark.parametrize("mode", ["fast", "full"])
+@pytest.mark.parametrize(("since", "used_s"), [("podStart", 2 * (20 * 0.2 + 40)), ("run", 20 * 0.2 + 100)])
+def test_the_phases_of_a_pod_begin_when_it_starts(mode, since, used_s):
+    utilization = {"steps": {"0s": 0.2, "20s": 1}, "since": since}
+    workload = [{"count": 2, "cpu": 1, "duration": "1m", "utilization": utilization}]
+    run = simulated({"nodes": [{"cpu": 1}], "workload": workload, "duration": "200s", "mode": mode})
+    assert run.nodes["cpu_used_percent"] == pytest.approx([100 * used_s / 200])
+
+
 def test_memory_above_the_limit_is_counted():
     found = simulated(with_service(memory="1Gi", memoryUsage={"steps": {"0s": "512Mi", "8m": "2Gi"}})).metrics
     assert found["memory_exceeded_percent"] == pytest.approx(20)
@@ -194,6 +219,7 @@ REAL = {"mode": "real"}
         (with_service(requests={}), "requests per second"),
         (with_service(requests={"sine": {"min": 1, "max": 2}}), "needs min, max and period"),
         (with_service(requests={"steps": {5: 1}}), "must be a duration with a unit"),
+        (with_service(cpuUsage={"constant": 1, "since": "podStart"}), "only for the `utilization`"),
         (with_service(requests=1, cpu=None), "cpu: required"),
         (with_service(requests=1, cpuLimit="100m"), "must be at least `cpu`"),
         (with_service(requests=1, cpuPerRequest="0s"), "from 1us to 1h"),

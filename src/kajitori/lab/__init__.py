@@ -22,7 +22,7 @@ from kajitori.lab.queues.built_in import Drf, Easy, Fifo, Las, Sjf, Srtf
 from kajitori.lab.queues.queue import Queue, QueuePolicy
 from kajitori.lab.results import Results
 from kajitori.lab.runner import run
-from kajitori.lab.services.agents import PlacementAgent, ReplicaAgent
+from kajitori.lab.services.agents import PlacementAgent, QueueAgent, ReplicaAgent
 from kajitori.lab.services.autoscaler import Autoscaler, Scale, ServiceState
 from kajitori.lab.sweep_results import SweepResults
 from kajitori.scheduler.framework import Filter, QueueSort, Score, scaled
@@ -43,6 +43,7 @@ __all__ = [
     "PlacementAgent",
     "Prepared",
     "Queue",
+    "QueueAgent",
     "QueuePolicy",
     "QueueSort",
     "ReplicaAgent",

@@ -8,12 +8,12 @@ from typing import Any
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.installation import extra_command
 from kajitori.lab.inputs.experiment import REAL, Experiment, loaded
-from kajitori.lab.services.agents import PlacementAgent, ReplicaAgent
+from kajitori.lab.services.agents import Agent, PlacementAgent, QueueAgent, ReplicaAgent
 
 
 def environment(
     experiment: str | Path | Mapping[str, Any] | Experiment,
-    agent: ReplicaAgent | PlacementAgent | None = None,
+    agent: Agent | None = None,
     *,
     every: str = "15s",
     **overrides: Any,
@@ -30,14 +30,14 @@ def environment(
 
     experiment = loaded(experiment, overrides)
     agent = agent or (ReplicaAgent() if experiment.services else PlacementAgent())
-    if not isinstance(agent, ReplicaAgent | PlacementAgent):
-        raise TypeError(f"{agent!r} is no agent: pass an instance of ReplicaAgent or PlacementAgent")
+    if not isinstance(agent, Agent):
+        raise TypeError(f"{agent!r} is no agent: pass an instance of ReplicaAgent, PlacementAgent or QueueAgent")
     if experiment.points:
         raise BadConfiguration(f"{experiment.name}: a sweep has several experiments: pass one of load(...).points")
     if experiment.mode == REAL:
         raise BadConfiguration(f"{experiment.name}: an environment runs in virtual time: pass mode='fast'")
     if isinstance(agent, ReplicaAgent) and not experiment.services:
         raise BadConfiguration(f"{experiment.name}: the workload has no service to scale: pass a PlacementAgent")
-    if isinstance(agent, PlacementAgent) and (first := experiment.policies[0]).step:
-        raise first.entry.error("step", "the actions of a placement are the nodes, so they must stay: remove the step")
+    if isinstance(agent, QueueAgent) and not experiment.policies[0].queue:
+        raise BadConfiguration(f"{experiment.name}: the first policy has no queue to replace: pass policies=['fifo']")
     return Environment(experiment, agent, every)

@@ -22,6 +22,8 @@ INTERRUPTED = (PREEMPTED, EVICTED)
 @dataclass(slots=True, eq=False)
 class JobRecord:
     job: Job
+    first_pods: int
+    """The number of its pods at its arrival, for which its run time is stated."""
     open: dict[str, "Record"] = field(default_factory=dict)
     """Its pods that have not ended, by UID."""
     submitted: int = 0
@@ -112,7 +114,7 @@ class Ledger:
         job = Job(
             self.now_s, len(self.jobs) + 1, namespace_of(pod), name, origin, tenant_of(pod), pods, *times_s, columns
         )
-        self.jobs.append(owner := JobRecord(job))
+        self.jobs.append(owner := JobRecord(job, pods))
         return owner
 
     def submitted(self, uid: str, pod: Object, request: Request | None = None) -> None:
@@ -159,9 +161,11 @@ class Ledger:
         job.started_s, owner.is_interrupted = self.changed_s, False
         if math.isnan(owner.first_started_s):
             owner.first_started_s = job.started_s
+        speed = 1.0
         if self.model and self.model.speed is not None:
             rows = map(table.row, job.nodes)
-            job.speed = self.model.speed(job, [{} if row is None else table.labels[row] for row in rows])
+            speed = self.model.speed(job, [{} if row is None else table.labels[row] for row in rows])
+        job.speed = speed * (job.pods / owner.first_pods)
 
     def ended(self, uid: str, outcome: str) -> None:
         """Only the first end of a pod counts."""

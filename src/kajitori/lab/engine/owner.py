@@ -69,6 +69,16 @@ class Owner:
             self._submitted += 1
             heapq.heappush(self._deadlines, (self._ledger.now_s() + patience_s, self._submitted, uid))
 
+    def copy_of(self, record: Record) -> Submission:
+        """A further pod for the job of this one."""
+        submission, owner = self._owned[record.namespace, record.name], record.owner
+        metadata = submission.pod["metadata"] | {"name": f"{owner.job.name[:200]}.added-{owner.submitted + 1}"}
+        return submission._replace(pod=submission.pod | {"metadata": metadata})
+
+    def disown(self, record: Record) -> None:
+        """The pod has left its job, so its end neither stops nor restarts the others."""
+        del self._owned[record.namespace, record.name]
+
     def next_deadline_s(self) -> float:
         """When the next pod that is still pending gives up."""
         while self._deadlines:

@@ -8,12 +8,12 @@ from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Timer, VirtualClock
 from kajitori.lab.demand import Request, request_of
 from kajitori.lab.engine.fast import FastBackend
-from kajitori.lab.engine.ledger import PREEMPTED, JobRecord, Ledger
+from kajitori.lab.engine.ledger import DELETED, PREEMPTED, JobRecord, Ledger
 from kajitori.lab.engine.owner import Owner
 from kajitori.lab.errors import check_ran, failing_as
 from kajitori.lab.inputs.arrivals import TICK_S
 from kajitori.lab.inputs.code import Recipe
-from kajitori.lab.jobs import Job
+from kajitori.lab.jobs import Job, Size
 from kajitori.lab.queues.queue import Queue, QueuePolicy
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.model.pod_view import PodView
@@ -150,6 +150,17 @@ class QueueBackend(FastBackend):
         for submission in self._owner.follow_ups_of(owner):
             self._owner.created(submission, self._create(self._owner.pod_for(submission)))
         self._admit()
+
+    def change_pod_count(self, job: Job, pods: list[PodView], count: int) -> list[PodView]:
+        kept = self._ledger.open[pods[0].uid]
+        for pod in pods[count:]:
+            self._owner.disown(self._ledger.open[pod.uid])
+            self._ledger.ended(pod.uid, DELETED)
+        for _ in range(len(pods), count):
+            submission = self._owner.copy_of(kept)
+            self._owner.created(submission, self._create(self._owner.pod_for(submission)))
+        job.pods, job.size = count, Size(*(count * amount for amount in kept.request[:3]))
+        return pods[:count] + self._arrived.pop(kept.owner, [])
 
     def wake_at(self, time_s: float, job: Job | None) -> None:
         now_s = self.now_s()

@@ -44,6 +44,7 @@ class ModelledServices:
         else:
             demand = backend.demand.model
             deployments = ApiDeployments(backend.client, backend.settle, demand.published)
+        self.demand = demand
         for key, load in workload.loads.items():
             demand.put_load(key, replace(load, start_s=START_S + load.start_s))
         if usage := backend.core.cluster.trackers.get(Usage):

@@ -110,7 +110,8 @@ async def _simulate(
             services = driver.services = ModelledServices(experiment, policy, workload, backend, clock, ledger)
         if policy.step:
             assert isinstance(backend, FastBackend)
-            control = ClusterControl(backend, clock, ledger, study.groups, study.prices)
+            demand = services.demand if services else None
+            control = ClusterControl(backend, clock, ledger, study.groups, study.prices, demand)
             driver.repeat(partial(_step, policy.step.name, policy.step.make(), control), policy.step_every_s)
         end_s = await driver.run(workload, _node_events(experiment, seed), experiment.duration_s)
         failures = [] if isinstance(backend, FastBackend) else await lasting_failures(backend.client)

@@ -14,6 +14,7 @@ from kajitori.lab.engine.fast import FastBackend
 from kajitori.lab.engine.ledger import EVICTED, Ledger
 from kajitori.lab.inputs.arrivals import on_tick
 from kajitori.lab.jobs import Job, Labels, Size
+from kajitori.sim.demand.model import Demand
 from kajitori.sim.groups import GROUP, NODES_MAX, NodeShape
 
 
@@ -30,7 +31,7 @@ class Node(NamedTuple):
 
 class ClusterControl:
     """The cluster as a `Step` reads and changes it. `groups` has the shapes of each node group's nodes, which take
-    turns. Wrong calls raise ValueError."""
+    turns. Without a `demand`, pods use what they request. Wrong calls raise ValueError."""
 
     def __init__(
         self,
@@ -39,8 +40,10 @@ class ClusterControl:
         ledger: Ledger,
         groups: Mapping[str, Sequence[NodeShape]],
         prices: Mapping[str, float] = {},
+        demand: Demand | None = None,
     ) -> None:
         self._backend, self._clock, self._ledger, self._shapes = backend, clock, ledger, groups
+        self._demand = demand
         self._numbers = Counter(record.shape.labels.get(GROUP, "") for record in ledger.nodes.values())
         self._sizes: dict[str, Size] = {}
         self.groups = {name: Size(*capacity_of(amounts(shapes[0].capacity))) for name, shapes in groups.items()}
@@ -78,6 +81,18 @@ class ClusterControl:
             has_failed = self._backend.has_failed(name)
             found.append(Node(name, labels.get(GROUP, ""), dict(labels), self._sizes[name], used, jobs, has_failed))
         return found
+
+    def cpu_used_milli(self, subject: Node | Job) -> float:
+        """The CPU usage of the pods on a node, or of a job's pods, as the mean of the last 10 s."""
+        if not isinstance(subject, Node | Job):
+            raise ValueError(f"cpu_used_milli() got {subject!r}: pass one of cluster.nodes, or a job")
+        jobs = subject.jobs if isinstance(subject, Node) else [subject]
+        nodes = {subject.name} if isinstance(subject, Node) else set(subject.nodes)
+        records = (each for job in jobs for each in self._ledger.jobs[job.number - 1].open.items())
+        running = {uid: record for uid, record in records if record.node in nodes}
+        if self._demand is None:
+            return sum(record.request.cpu_milli for record in running.values())
+        return 1000 * sum(map(self._demand.cpu_of, running))
 
     def evict(self, job: Job) -> None:
         """End the running pods of a job. It is submitted again after the step, unless its entry forbids that."""

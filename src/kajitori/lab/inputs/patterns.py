@@ -17,7 +17,7 @@ FindFile = Callable[[Section, str], Path]
 """Returns the file that a field names. Raises BadConfiguration."""
 
 NOISE_EVERY_S = 60.0
-_MODIFIERS = ("scale", "peak", "skip", "speed", "repeat", "noise")
+_MODIFIERS = ("scale", "peak", "skip", "speed", "repeat", "noise", "since")
 
 
 class Pattern:
@@ -38,6 +38,10 @@ class Pattern:
             self._starts_s, self._levels = np.array(shape.starts_s), np.array(shape.levels)
             self._period_s = shape.period_s
         self._read_modifiers(spec, read)
+        self.is_by_age = spec.text("since", "run", one_of=("run", "podStart")) == "podStart"
+        """Whether its time counts from each pod's start."""
+        if spec.has("since") and name != "utilization":
+            raise spec.error("since", "is only for the `utilization` of generated pods and job traces: remove it")
 
     def _read_trace(self, spec: Section, find_file: FindFile, *, of_requests: bool) -> None:
         samples = read_samples(spec, find_file(spec, "trace"), of_requests=of_requests)

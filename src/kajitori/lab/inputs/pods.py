@@ -189,7 +189,13 @@ class PodSource:
         """Without a `utilization`, pods use the CPU that they request."""
         pattern = self._utilization
         series = pattern.series(seed, self._name, "utilization") if pattern else Series.constant(1)
-        load = Load(namespace=self._namespace, selector={WORKLOAD: self._name}, utilization=series)
+        is_by_age = pattern is not None and pattern.is_by_age
+        load = Load(
+            namespace=self._namespace,
+            selector={WORKLOAD: self._name},
+            utilization=None if is_by_age else series,
+            utilization_by_age=series if is_by_age else None,
+        )
         # No Service can have this name.
         workload.loads[ObjectKey(self._namespace, f"{self._name}.pods")] = load
         workload.has_usage |= pattern is not None

@@ -56,7 +56,7 @@ class Policy:
         self._factories: dict[str, _Factory] = {}
         self._scoring, used = self._listed("score"), self._listed("use")
         self.has_backoff = entry.flag("backoff", True)
-        self._is_queue_args = entry.has("queue") and not isinstance(entry.fields["queue"], dict)
+        self.is_queue_args = entry.has("queue") and not isinstance(entry.fields["queue"], dict)
         """Whether `args` are those of the queue policy."""
         self.queue = self._queue() if entry.has("queue") else None
         self.step: Recipe[Step] | None = None
@@ -73,8 +73,8 @@ class Policy:
         self.warnings = list(self._misleading_name(profile))
 
     def _queue(self) -> Recipe[QueuePolicy]:
-        section = self.entry if self._is_queue_args else self.entry.section("queue").only("use", "args")
-        field = "queue" if self._is_queue_args else "use"
+        section = self.entry if self.is_queue_args else self.entry.section("queue").only("use", "args")
+        field = "queue" if self.is_queue_args else "use"
         return Recipe(QueuePolicy, QUEUE_POLICIES, self._code, section, field, section.section("args"))
 
     def _step(self) -> tuple[Recipe[Step], float]:
@@ -176,7 +176,7 @@ class Policy:
         everywhere = plugins.setdefault("multiPoint", {"enabled": []})["enabled"]
         everywhere += [{"name": name} for name in dict.fromkeys(short) if name not in [e["name"] for e in everywhere]]
         configured = self._renamed(entry, "pluginConfig")
-        if entry.has("args") and not self._is_queue_args:
+        if entry.has("args") and not self.is_queue_args:
             if len(short) != 1:
                 raise entry.error("args", "needs exactly one plugin under `score` or `use`: otherwise use pluginConfig")
             configured.append({"name": short[0], "args": entry.section("args").document()})

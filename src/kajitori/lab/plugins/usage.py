@@ -31,9 +31,7 @@ class Usage(Tracker):
 
     def cpu_of(self, uid: str) -> float:
         """The thousandths of a core that a pod uses; 0 if it does not run."""
-        if self.demand is None or (pod := self.demand.pods.get(uid)) is None:
-            return 0.0
-        return 1000 * float(self.demand.usage().cpu[pod.slots].sum())
+        return 1000 * self.demand.cpu_of(uid) if self.demand else 0.0
 
     def _by_node(self, resource: str) -> Floats:
         names = self.cluster.nodes.names

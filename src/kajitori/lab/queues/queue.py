@@ -18,6 +18,7 @@ from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.placements import Attempt
 
 FULL = "the nodes had too little free capacity for the job"
+RESIZED_PODS_MAX = 10_000
 
 
 class QueuePolicy:
@@ -44,6 +45,9 @@ class Engine(Protocol):
     def bind(self, attempts: Sequence[Attempt]) -> None: ...
 
     def preempt(self, job: Job) -> None: ...
+
+    def change_pod_count(self, job: Job, pods: list[PodView], count: int) -> list[PodView]:
+        """Delete or add pending pods. Returns those that the job then has."""
 
     def wake_at(self, time_s: float, job: Job | None) -> None: ...
 
@@ -150,6 +154,20 @@ class Queue:
         """Stop a running job. It waits again, unless its entry forbids restarts."""
         self._placed(job)
         self._engine.preempt(job)
+
+    def resize(self, job: Job, pods: int) -> None:
+        """Change the number of a waiting job's pods. Its work stays the same, and its speed follows that number."""
+        if job not in self._waiting.entries:
+            raise ValueError(f"resize() got {job!r}, which is not waiting: preempt a running job first")
+        if not 1 <= pods <= RESIZED_PODS_MAX or pods % 1:
+            raise ValueError(f"resize() got {pods!r} pods: pass a whole number from 1 to {RESIZED_PODS_MAX:,}")
+        if pods == job.pods:
+            return
+        present = self._pods[job]
+        if present[0].requests != present[-1].requests:
+            raise ValueError(f"resize() got {job!r}, whose pods differ in their requests: make it with `gang`")
+        self.forget(job)
+        self.admit(job, self._engine.change_pod_count(job, present, int(pods)))
 
     def reserve(self, job: Job) -> Reservation:
         """When a waiting job fits if the running ones end as expected. It is valid during this call of `schedule`."""

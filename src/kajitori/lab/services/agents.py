@@ -1,17 +1,21 @@
 """Agents: policies that observe numbers and choose an action, so that they can be learned."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from itertools import islice
 
 import numpy as np
 from numpy.typing import ArrayLike
 
+from kajitori.lab.jobs import Job
+from kajitori.lab.output.job_results import HOUR_S, SLOWDOWN_BOUND_S
 from kajitori.lab.output.run_result import RunResult
 from kajitori.lab.plugins.usage import Usage
+from kajitori.lab.queues.queue import Queue, QueuePolicy
 from kajitori.lab.services.autoscaler import Autoscaler, Scale, ServiceState
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, Score, Scores
 from kajitori.scheduler.model.node_table import Mask
 from kajitori.scheduler.model.pod_view import PodView
-from kajitori.sim.demand.series import Floats
+from kajitori.sim.demand.series import TIME_MAX_S, Floats
 
 
 class ReplicaAgent(Autoscaler):
@@ -85,6 +89,60 @@ class PlacementAgent(Score):
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores:
         """Observe and act."""
         return only_node(int(self.act(np.asarray(self.observe(pod, cluster, feasible), np.float32))), len(feasible))
+
+
+class QueueAgent(QueuePolicy):
+    """A queue policy for `environment`, whose action is the index of the job that starts next. A higher action waits
+    for the next event. To judge what was learned, define `act` and make the agent a policy."""
+
+    slots = 10
+    """The most jobs to choose from: the first waiting ones that may fit."""
+
+    def observe(self, queue: Queue, jobs: Sequence[Job]) -> ArrayLike:
+        """The observation has one row for each slot: 1 if it has a job; the job's CPU, memory and GPUs as shares of the
+        cluster; and its estimate and its wait, in hours. A last row has 0, and the free shares."""
+        rows, capacity = np.zeros((self.slots + 1, 6)), np.maximum(queue.capacity, 1)
+        for slot, job in enumerate(jobs):
+            estimate_s, wait_s = min(job.estimate_s, TIME_MAX_S), queue.now_s - job.last_ran_s
+            rows[slot] = 1, *(job.size / capacity), estimate_s / HOUR_S, wait_s / HOUR_S
+        rows[-1, 1:4] = queue.free / capacity
+        return rows
+
+    def reward(self, queue: Queue, since_s: float) -> float:
+        """The reward for the time since the previous decision: minus the slowdown that the waiting jobs have gained."""
+        return -sum(
+            (queue.now_s - max(since_s, job.last_ran_s)) / max(job.run_time_s, SLOWDOWN_BOUND_S)
+            for job in queue.waiting
+        )
+
+    def act(self, observation: Floats) -> int:
+        """The index of a slot, or `slots` to wait. Override it with what was learned."""
+        raise NotImplementedError("define the method act(self, observation)")
+
+    def final_reward(self, run: RunResult) -> float:
+        """A further reward at the end of an episode, from the run's results."""
+        return 0.0
+
+    def schedule(self, queue: Queue) -> None:
+        """Observe and act, until the agent waits or no job fits."""
+        start_chosen(queue, self.slots, lambda jobs: int(self.act(np.asarray(self.observe(queue, jobs), np.float32))))
+
+
+Agent = ReplicaAgent | PlacementAgent | QueueAgent
+
+
+def start_chosen(queue: Queue, slots: int, choose: Callable[[Sequence[Job]], int]) -> None:
+    """Start one job after the other, until the choice is none of them. Raises ValueError."""
+    tried: set[Job] = set()
+    while jobs := list(islice((job for job in queue.candidates() if job not in tried), slots)):
+        if not 0 <= (action := choose(jobs)) <= slots:
+            raise ValueError(f"the action {action} is no slot: return a number from 0 to {slots}")
+        if action >= len(jobs):
+            if queue.running:
+                return
+            action = 0  # an idle cluster may have no next event, and the run would end with waiting jobs
+        tried.add(jobs[action])
+        queue.start(jobs[action])
 
 
 def only_node(row: int, rows: int) -> Scores:

@@ -5,14 +5,18 @@ the same time, so an episode is as repeatable as any run.
 """
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from functools import partial
 from queue import SimpleQueue
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+import numpy as np
 from numpy.typing import ArrayLike
 
+from kajitori.lab.jobs import Job
 from kajitori.lab.output.run_result import RunResult
-from kajitori.lab.services.agents import PlacementAgent, ReplicaAgent, only_node
+from kajitori.lab.queues.queue import Queue, QueuePolicy
+from kajitori.lab.services.agents import PlacementAgent, QueueAgent, ReplicaAgent, only_node, start_chosen
 from kajitori.lab.services.autoscaler import Autoscaler, Scale, ServiceState
 from kajitori.scheduler.framework import Cluster, Score, Scores
 from kajitori.scheduler.model.node_table import Mask
@@ -86,12 +90,32 @@ class PausingAutoscaler(Autoscaler):
 
 class PausingScore(Score):
     name = "agent"
-    trackers = PlacementAgent.trackers
 
-    def __init__(self, agent: PlacementAgent, episode: Episode) -> None:
-        self._agent, self._episode = agent, episode
+    def __init__(self, agent: PlacementAgent, episode: Episode, nodes: int) -> None:
+        self._agent, self._episode, self._nodes = agent, episode, nodes
+        self.trackers = agent.trackers  # type: ignore[misc]
 
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores:
+        if len(feasible) != self._nodes:
+            raise ValueError("the actions of a placement are the nodes: the policy's step must not add or remove any")
         info: dict[str, object] = {"pod": pod.name, "action_mask": feasible.copy()}
         question = Question(self._agent.observe(pod, cluster, feasible), self._agent.reward(cluster), info)
         return only_node(self._episode.ask(question), len(feasible))
+
+
+class PausingQueue(QueuePolicy):
+    def __init__(self, agent: QueueAgent, episode: Episode) -> None:
+        self._agent, self._episode, self._decided_s = agent, episode, 0.0
+
+    def rank(self, job: Job) -> Any:
+        return self._agent.rank(job)
+
+    def schedule(self, queue: Queue) -> None:
+        start_chosen(queue, self._agent.slots, partial(self._choose, queue))
+
+    def _choose(self, queue: Queue, jobs: Sequence[Job]) -> int:
+        agent, since_s = self._agent, self._decided_s
+        self._decided_s = queue.now_s
+        mask = np.append(np.arange(agent.slots) < len(jobs), bool(queue.running))
+        info = {"time_s": queue.now_s, "action_mask": mask}
+        return self._episode.ask(Question(agent.observe(queue, jobs), agent.reward(queue, since_s), info))

@@ -15,8 +15,8 @@ from kajitori.lab.errors import RunFailed
 from kajitori.lab.inputs.experiment import Experiment
 from kajitori.lab.inputs.policies import Policy
 from kajitori.lab.output.run_result import RunResult
-from kajitori.lab.services.agents import PlacementAgent, ReplicaAgent
-from kajitori.lab.services.episodes import Episode, PausingAutoscaler, PausingScore, Question
+from kajitori.lab.services.agents import Agent, QueueAgent, ReplicaAgent
+from kajitori.lab.services.episodes import Episode, PausingAutoscaler, PausingQueue, PausingScore, Question
 
 Observation = NDArray[np.float32]
 OWN_SEEDS = (10**9, 2 * 10**9)
@@ -27,7 +27,7 @@ _LARGEST = 1e30
 class Environment(gymnasium.Env):  # type: ignore[misc]
     """See `environment`."""
 
-    def __init__(self, experiment: Experiment, agent: ReplicaAgent | PlacementAgent, every: str) -> None:
+    def __init__(self, experiment: Experiment, agent: Agent, every: str) -> None:
         self._experiment, self._agent, self._every = experiment, agent, every
         self._episode: Episode | None = None
         self._abandon: Callable[[], object] = lambda: None
@@ -35,7 +35,7 @@ class Environment(gymnasium.Env):  # type: ignore[misc]
         shape = self._begin(experiment.seeds[0]).shape
         self.close()
         self.observation_space = gymnasium.spaces.Box(-_LARGEST, _LARGEST, shape, np.float32)
-        count = len(agent.actions) if isinstance(agent, ReplicaAgent) else len(experiment.nodes)
+        count = len(agent.actions) if isinstance(agent, ReplicaAgent) else len(self._info["action_mask"])
         self.action_space = gymnasium.spaces.Discrete(count)
 
     def reset(
@@ -66,7 +66,7 @@ class Environment(gymnasium.Env):  # type: ignore[misc]
         return self._observation.copy(), reward + self._agent.final_reward(outcome), not is_cut_off, is_cut_off, info
 
     def action_masks(self) -> NDArray[np.bool_]:
-        """Which actions are possible now: for a placement, the nodes on which the pod fits."""
+        """Which actions are possible now: the nodes on which the pod fits, or the slots that have a job."""
         mask: NDArray[np.bool_] = self._info.get("action_mask", np.ones(self.action_space.n, bool))
         return mask
 
@@ -90,12 +90,16 @@ class Environment(gymnasium.Env):  # type: ignore[misc]
         self._observation, self._info = np.asarray(question.observation, np.float32), question.info
 
     def _policy(self, episode: Episode) -> Policy:
-        """The experiment's first policy, with the agent in place of its autoscalers or its scores."""
+        """The experiment's first policy, with the agent in place of its autoscalers, its queue policy or its scores."""
         base, agent = self._experiment.policies[0], self._agent
         fields = dict(base.entry.fields)
         if isinstance(agent, ReplicaAgent):
             scaler = PausingAutoscaler(agent, episode, self._experiment.duration_s)
             fields["autoscaler"] = {"use": scaler, "every": self._every}
+        elif isinstance(agent, QueueAgent):
+            fields["queue"] = {"use": PausingQueue(agent, episode)}
+            fields["args"] = None if base.is_queue_args else fields.get("args")
         else:
-            fields |= {"score": PausingScore(agent, episode), "args": fields.get("args") if base.queue else None}
+            fields["score"] = PausingScore(agent, episode, len(self._experiment.nodes))
+            fields["args"] = fields.get("args") if base.is_queue_args else None
         return base.with_entry(replace(base.entry, fields=fields))

@@ -49,6 +49,8 @@ class Load:
     """The cores that each pod uses besides."""
     utilization: Series | None = None
     """The same as a share of the pod's CPU request."""
+    utilization_by_age: Series | None = None
+    """The same, with the time counted from each pod's start. Its changes do not shorten the model's steps."""
     memory: Series | None = None
     """The bytes that each pod uses."""
 

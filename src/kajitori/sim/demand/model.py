@@ -189,6 +189,10 @@ class Demand:
             self._usage = Usage(np.divide(used_s, age_s, out=cpu, where=age_s > 0), memory)
         return self._usage
 
+    def cpu_of(self, uid: str) -> float:
+        """The mean cores that a pod has used during the window; 0 if it does not run."""
+        return float(self.usage().cpu[self.pods[uid].slots].sum()) if uid in self.pods else 0.0
+
     def recent(self) -> Collection[Interval]:
         """The steps that overlap the window."""
         self.advance()
@@ -264,6 +268,10 @@ class Demand:
                 base[members.serving] += load.cpu.mean(*span_s)
             if load.utilization:
                 base[members.slots] += load.utilization.mean(*span_s) * containers.cpu_request[members.slots]
+            if series := load.utilization_by_age:
+                starts_s = containers.started_s[members.slots].tolist()
+                factors = [series.mean(self.time_s - start_s, until_s - start_s) for start_s in starts_s]
+                base[members.slots] += factors * containers.cpu_request[members.slots]
         return rates, offered, base
 
     def _memory(self, from_s: float, until_s: float) -> Floats:
