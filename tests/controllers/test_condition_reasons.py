@@ -29,7 +29,7 @@ def judge_rollout(available, now_s):
     }
     status = {"replicas": 3, "readyReplicas": available, "availableReplicas": available}
     rollout = deployments.Rollout({"metadata": {"name": "new"}, "spec": {"replicas": 3}, "status": status}, [], now_s)
-    return read_conditions(deployments.status_of(deployment, rollout, judge_progress=True)["conditions"])
+    return read_conditions(deployments.next_status(deployment, rollout, judge_progress=True)["conditions"])
 
 
 def test_a_rollout_fails_only_after_a_whole_deadline_without_progress():

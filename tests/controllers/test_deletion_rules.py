@@ -130,7 +130,7 @@ def test_evictions_that_a_budget_allows_among_three_ready_pods(spec, evicted_ago
     evicted = {"a": timestamp(NOW_S - evicted_ago_s)}
     budget = {"metadata": {"generation": 1}, "spec": spec, "status": {"disruptedPods": evicted}}
     pods = summarize(disruption.CoveredPods(), [make_pod(name) for name in "abc"])
-    status, _ = disruption.status_of(budget, pods, disruption.budget_status(budget, pods, 3), NOW_S)
+    status, _ = disruption.next_status(budget, pods, disruption.budget_status(budget, pods, 3), NOW_S)
     assert status["disruptionsAllowed"] == allowed
     assert status["conditions"][0]["reason"] == ("SufficientPods" if allowed else "InsufficientPods")
 

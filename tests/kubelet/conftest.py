@@ -19,10 +19,10 @@ def _phase_invariants(monkeypatch):
     broken = []
 
     def checked_status_of(state, *rest):
-        found = status.status_of(state, *rest)
+        found = status.next_status(state, *rest)
         broken.extend(f"{state.full_name}: {each}" for each in broken_on_node(state, found))
         return found
 
-    monkeypatch.setattr(worker, "status_of", checked_status_of)
+    monkeypatch.setattr(worker, "next_status", checked_status_of)
     yield
     assert not broken

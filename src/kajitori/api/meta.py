@@ -1,7 +1,7 @@
-"""Accessors for the metadata of objects: names, labels, owner references and conditions.
+"""Accessors for what all objects have: names, labels, owner references, a spec, a status and conditions.
 
-An object is a plain JSON document (`Object`), as clients send it and the datastore keeps it. These functions never copy
-an object.
+An object is a plain JSON document (`Object`), as clients send it and the datastore keeps it. These functions return
+parts of the object itself, not copies.
 """
 
 from collections.abc import Iterable, Mapping
@@ -50,6 +50,32 @@ def labels_of(obj: Object) -> Mapping[str, str]:
 def annotations_of(obj: Object) -> Mapping[str, str]:
     """The object's annotations; empty if it has none."""
     return obj["metadata"].get("annotations") or {}
+
+
+def spec_of(obj: Mapping[str, Any]) -> Object:
+    """The object's spec; empty if it has none."""
+    spec = obj.get("spec")
+    return spec if isinstance(spec, dict) else {}
+
+
+def status_of(obj: Mapping[str, Any]) -> Object:
+    """The object's status; empty if it has none, or if it is a custom resource whose status is not an object."""
+    status = obj.get("status")
+    return status if isinstance(status, dict) else {}
+
+
+def value_at(document: Any, path: Iterable[str]) -> Any:
+    """The value at a path of field names, such as `("spec", "replicas")`; None if a field on the way is absent."""
+    for name in path:
+        if not isinstance(document, dict):
+            return None
+        document = document.get(name)
+    return document
+
+
+def without_managed_fields(obj: Object) -> Object:
+    """A shallow copy of the object without `metadata.managedFields`. An update without them keeps the stored ones."""
+    return obj | {"metadata": {name: value for name, value in obj["metadata"].items() if name != "managedFields"}}
 
 
 def is_deleting(obj: Object) -> bool:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, value_at
 
 Fields = Mapping[str, Callable[[Object], str]]
 
@@ -17,9 +17,7 @@ def _text(value: object) -> str:
 
 def _at(*path: str, absent: str = "") -> Callable[[Object], str]:
     def read(obj: Object) -> str:
-        found: object = obj
-        for key in path:
-            found = found.get(key) if isinstance(found, dict) else None
+        found = value_at(obj, path)
         return absent if found is None else _text(found)
 
     return read

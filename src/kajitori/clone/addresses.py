@@ -9,6 +9,7 @@ from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.kinds.networking import SERVICE_CIDR
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.objects.pods import node_name
+from kajitori.api.objects.services import cluster_ips, cluster_ips_field
 from kajitori.clone.inventory import Inventory
 from kajitori.clone.kinds import OWN
 from kajitori.clone.source import CloneError
@@ -71,21 +72,16 @@ def settle_services(inventory: Inventory, own_range: str) -> None:
             body = {"metadata": {"name": _SOURCE_RANGE}, "spec": found["spec"]}
             inventory.add(SERVICE_CIDR, "the source's range of cluster IPs", body)
     services = [each for each in inventory.of(SERVICE) if each["spec"].get("type") != "ExternalName"]
-    taken = {address for each in services for address in _cluster_ips(each)}
+    taken = {address for each in services for address in cluster_ips(each["spec"])}
     hosts = map(str, ip_network(own_range).hosts())
     reserved, free = next(hosts), (address for address in hosts if address not in taken)
     for service in services:
         _keep_ipv4(inventory, service, reserved, free)
 
 
-def _cluster_ips(service: Object) -> list[str]:
-    spec = service["spec"]
-    return list(filter(None, spec.get("clusterIPs") or [spec.get("clusterIP")]))
-
-
 def _keep_ipv4(inventory: Inventory, service: Object, reserved: str, free: Iterator[str]) -> None:
     """Simulated pods have only IPv4 addresses."""
-    spec, before = service["spec"], _cluster_ips(service)
+    spec, before = service["spec"], cluster_ips_field(service["spec"])
     address = next((each for each in before if ":" not in each and each != reserved), None) or next(free, None)
     if address is None:
         raise CloneError(f"no cluster IP is left for Service {name_of(service)}: choose a larger range")

@@ -11,7 +11,7 @@ from kajitori.api.meta import Object, condition_is, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.schema import conform
 from kajitori.api.times import timestamp
-from kajitori.apiserver.customresources.definition_status import status_of
+from kajitori.apiserver.customresources.definition_status import next_status
 from kajitori.apiserver.customresources.kinds import kinds_of
 from kajitori.apiserver.store.documents import encode, stored_resource
 from kajitori.clone.inventory import Inventory
@@ -50,7 +50,7 @@ def _custom_kinds(inventory: Inventory, versions: dict[GroupKind, str], now: str
             if (definition["spec"].get("conversion") or {}).get("strategy") == "Webhook":
                 _drop_conversion(inventory, definition, versions.get(defined_by(definition)))
             if not condition_is(definition, "Established"):
-                definition["status"] = status_of(definition, (), now)
+                definition["status"] = next_status(definition, (), now)
             found |= {(each.api_version, each.kind): each for each in kinds_of(definition).served}
         except MALFORMED:
             inventory.leave_out(CRD, definition, _INVALID)

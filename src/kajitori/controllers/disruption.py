@@ -132,7 +132,7 @@ def budget_status(budget: Object, pods: CoveredPods, scale: int) -> Budget:
     return Budget(len(pods.states), int(least))
 
 
-def status_of(budget: Object, pods: CoveredPods, verdict: Budget, now_s: float) -> tuple[Object, float | None]:
+def next_status(budget: Object, pods: CoveredPods, verdict: Budget, now_s: float) -> tuple[Object, float | None]:
     """The status, and the seconds until a pending eviction expires."""
     old = budget.get("status") or {}
     pending, again_s = _pending(old.get("disruptedPods") or {}, pods, now_s)
@@ -253,7 +253,7 @@ class DisruptionController(Controller):
             self.events.event(budget, "Warning", "CalculateExpectedPodCountFailed", message)
             await self.writes.update_status(POD_DISRUPTION_BUDGET, budget, failed_status(budget, str(error), now_s))
             return None
-        status, again_s = status_of(budget, pods, budget_status(budget, pods, scale), now_s)
+        status, again_s = next_status(budget, pods, budget_status(budget, pods, scale), now_s)
         self._report_undeleted(budget, pods, status.get("disruptedPods") or {})
         await self.writes.update_status(POD_DISRUPTION_BUDGET, budget, status)
         return again_s

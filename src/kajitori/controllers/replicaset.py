@@ -111,7 +111,9 @@ def plan(owner: Object, pods: Replicas, application: Iterable[Replicas], now_s: 
     return Plan(create=0, delete=[pods.active[name] for name in names])
 
 
-def status_of(owner: Object, pods: Replicas, failure: Object | None, now_s: float, *, with_terminating: bool) -> Object:
+def next_status(
+    owner: Object, pods: Replicas, failure: Object | None, now_s: float, *, with_terminating: bool
+) -> Object:
     """The status for these pods; `failure` has the reason and message of rejected writes."""
     counts = {
         "fullyLabeledReplicas": pods.states.count(lambda pod: pod.is_labeled),
@@ -189,7 +191,7 @@ class ReplicaSetController(Controller):
         pods = self.pods.of(owner)
         available_in_s = self.pods.next_available_s(key)
         condition = None if failure is None else {"reason": failure.reason, "message": str(failure.error)}
-        status = status_of(owner, pods, condition, self.clock.now(), with_terminating=self.counts_terminating)
+        status = next_status(owner, pods, condition, self.clock.now(), with_terminating=self.counts_terminating)
         self._pacing.expect(key, unready=status["replicas"] - status.get("readyReplicas", 0))
         began_s = self.clock.monotonic()
         updated = await self.writes.update_status(self.resource, owner, status)

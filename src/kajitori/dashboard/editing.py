@@ -3,25 +3,20 @@
 import difflib
 
 from kajitori.api.errors import BadRequest, Conflict
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, without_managed_fields
 from kajitori.api.redaction import redacted
 from kajitori.api.yaml_documents import editable_yaml, load_yaml_documents, repeated_keys
 from kajitori.dashboard.cluster import USER_AGENT, Cluster
 from kajitori.dashboard.params import Params, Target
 
 
-def without_managers(obj: Object) -> Object:
-    """An update without managedFields leaves them as they are."""
-    return obj | {"metadata": {name: value for name, value in obj["metadata"].items() if name != "managedFields"}}
-
-
 def yaml_of(obj: Object | None) -> str:
-    return editable_yaml(without_managers(obj)) if obj else ""
+    return editable_yaml(without_managed_fields(obj)) if obj else ""
 
 
 async def read(cluster: Cluster, params: Params) -> Object:
     """The values of Secrets reach the page only with `reveal`."""
-    obj = without_managers(await cluster.json(Target.of(params, named=True).path()))
+    obj = without_managed_fields(await cluster.json(Target.of(params, named=True).path()))
     shown = obj if params.flag("reveal") else redacted(obj)
     return {"text": yaml_of(shown), "redacted": shown != obj}
 
@@ -64,5 +59,5 @@ def _parsed(text: str) -> Object:
 
 
 def _declared(obj: Object) -> Object:
-    metadata = without_managers(obj)["metadata"] | {"resourceVersion": ""}
+    metadata = without_managed_fields(obj)["metadata"] | {"resourceVersion": ""}
     return obj | {"metadata": metadata, "status": None}

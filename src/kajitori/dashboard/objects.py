@@ -3,7 +3,7 @@
 import re
 from dataclasses import replace
 
-from kajitori.api.meta import Object, annotations_of, controller_of, uid_of
+from kajitori.api.meta import Object, annotations_of, controller_of, uid_of, without_managed_fields
 from kajitori.api.redaction import redacted
 from kajitori.api.selectors import from_label_selector, from_label_set
 from kajitori.api.well_known import ANNOTATION_REVISION
@@ -11,7 +11,6 @@ from kajitori.client.discovery import served_kinds
 from kajitori.client.kinds import to_kind
 from kajitori.dashboard.capacity import limits_of
 from kajitori.dashboard.cluster import Cluster
-from kajitori.dashboard.editing import without_managers
 from kajitori.dashboard.health import health_of
 from kajitori.dashboard.params import Params, Target
 
@@ -48,7 +47,7 @@ async def description(cluster: Cluster, params: Params) -> str:
 async def read(cluster: Cluster, params: Params) -> Object:
     obj = await cluster.json(Target.of(params, named=True).path())
     facts = {"health": health_of(obj), "selector": pod_selector(obj), "limits": limits_of(obj)}
-    return {"object": redacted(without_managers(obj)), **facts}
+    return {"object": redacted(without_managed_fields(obj)), **facts}
 
 
 async def revisions(cluster: Cluster, params: Params) -> list[Object]:

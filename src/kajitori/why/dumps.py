@@ -9,7 +9,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from kajitori.api.errors import InternalError, NotFound
 from kajitori.api.kinds import apiextensions, core
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, value_at
 from kajitori.api.registry import BUILTIN
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
@@ -143,7 +143,7 @@ class _DumpClient(WireClient):
         fields = parse_field_selector(options.get("field_selector", ""))
         paths = [each.field for each in fields.requirements]
         labeled = (each for each in self._read(resource, namespace).values() if labels.matches(labels_of(each)))
-        return ObjectList([e for e in labeled if fields.matches({path: _dig(e, path) for path in paths})], "", "")
+        return ObjectList([e for e in labeled if fields.matches({path: _text_at(e, path) for path in paths})], "", "")
 
 
 class _LogWire:
@@ -203,7 +203,5 @@ def _find_kinds(dump: Dump) -> dict[GroupKind, Resource]:
     return kinds
 
 
-def _dig(value: Any, path: str) -> str:
-    for name in path.split("."):
-        value = value.get(name) if isinstance(value, dict) else None
-    return str(value or "")
+def _text_at(obj: Object, path: str) -> str:
+    return str(value_at(obj, path.split(".")) or "")

@@ -8,7 +8,7 @@ import pytest
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.api.registry import Registry
 from kajitori.api.values.json_path import compile_path
-from kajitori.apiserver.customresources.definition_status import status_of
+from kajitori.apiserver.customresources.definition_status import next_status
 from kajitori.apiserver.customresources.definitions import CRD, CustomResourceDefinitions
 from kajitori.apiserver.customresources.kinds import kinds_of
 from kajitori.apiserver.requests.hooks import WriteContext
@@ -145,7 +145,7 @@ def test_approval_of_a_protected_group_is_a_condition() -> None:
     crd = definition()
     crd["spec"]["group"] = "example.k8s.io"
     crd["metadata"]["annotations"] = {"api-approved.kubernetes.io": "unapproved, a test"}
-    status = status_of(crd, (), "2027-01-15T08:00:00Z")
+    status = next_status(crd, (), "2027-01-15T08:00:00Z")
     conformant = condition_of({"status": status}, "KubernetesAPIApprovalPolicyConformant")
     assert conformant is not None
     assert (conformant["status"], conformant["reason"]) == ("False", "UnapprovedAnnotation")

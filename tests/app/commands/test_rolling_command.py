@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.app.commands.machines import disagreements_of, status_of
+from kajitori.app.commands.machines import disagreements_of, machine_status
 from kajitori.app.commands.rolling import execute
 from kajitori.cli.machines_table import print_machines
 from kajitori.cluster.reports import ClusterStatus
@@ -26,7 +26,7 @@ async def test_only_a_single_word_goes_through_the_shell():
 
 
 def status(cluster):
-    machines, found = list(map(status_of, cluster.machines)), disagreements_of(cluster)
+    machines, found = list(map(machine_status, cluster.machines)), disagreements_of(cluster)
     return ClusterStatus(
         "/d", True, "https://a", "ok", [], {}, machine="server-2", machines=machines, disagreements=found
     )

@@ -7,7 +7,7 @@ from kajitori.api.kinds.apps import CONTROLLER_REVISION, DAEMON_SET
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.controllers.daemonset.controller import DaemonSetController
 from kajitori.controllers.daemonset.placement import fit, make_pod, node_of
-from kajitori.controllers.daemonset.plan import plan, status_of
+from kajitori.controllers.daemonset.plan import next_status, plan
 from tests.support.controllers.summaries import summarize_daemons
 
 
@@ -155,7 +155,7 @@ def test_node_in_backoff_keeps_its_failed_pod_until_the_template_changes() -> No
 
 def test_status_counts_the_older_of_two_pods_on_a_node() -> None:
     pods = [pod("a", "n0", "old"), pod("b", "n0", ready=False)]
-    status = status_of(SURGING, summarize_daemons(SURGING, NODES[:1], pods, "new"), None)
+    status = next_status(SURGING, summarize_daemons(SURGING, NODES[:1], pods, "new"), None)
     assert (status["numberReady"], status["numberAvailable"], status.get("updatedNumberScheduled")) == (1, 1, None)
 
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from kajitori.api.errors import StatusError
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, value_at
 from kajitori.api.resource import Column
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values.durations import time_since
@@ -20,11 +20,7 @@ Cell = Callable[[Object], Any]
 
 def at(obj: Object, path: str, default: Any = None) -> Any:
     """The value at a dotted path; `default` if anything on the way is absent or null."""
-    found: Any = obj
-    for key in path.split("."):
-        if not isinstance(found, dict):
-            return default
-        found = found.get(key)
+    found = value_at(obj, path.split("."))
     return default if found is None else found
 
 

@@ -46,17 +46,21 @@ def taints_of(node: Object) -> list[Object]:
 
 
 def tolerates(tolerations: Iterable[Object], taint: Object) -> bool:
-    return any(_tolerates(toleration, taint) for toleration in tolerations)
+    """Whether one of the tolerations matches the taint."""
+    key, value, effect = taint["key"], taint.get("value") or "", taint.get("effect") or ""
+    return any(matches_taint(toleration, key, value, effect) for toleration in tolerations)
 
 
-def _tolerates(toleration: Object, taint: Object) -> bool:
-    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
+def matches_taint(toleration: Object, key: str, value: str, effect: str) -> bool:
+    """Whether a toleration matches the taint with this key, value and effect."""
+    if toleration.get("effect") and toleration["effect"] != effect:
         return False
-    if toleration.get("key") and toleration["key"] != taint["key"]:
+    if toleration.get("key") and toleration["key"] != key:
         return False
-    if toleration.get("operator", "Equal") == "Exists":
+    operator = toleration.get("operator") or "Equal"
+    if operator == "Exists":
         return True
-    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
+    return bool(toleration.get("key")) and operator == "Equal" and (toleration.get("value") or "") == value
 
 
 def untolerated(pod_spec: Object, taints: Iterable[Object], effects: Sequence[str]) -> list[Object]:

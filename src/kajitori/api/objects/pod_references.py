@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, name_of, namespace_of, value_at
 
 Target = tuple[str, str, str]
 """Plural, namespace and name of an object."""
@@ -106,16 +106,9 @@ def _targets_of_volume(volume: Object, namespace: str, pod: str) -> Iterator[Tar
     if volume.get("ephemeral"):
         yield "persistentvolumeclaims", namespace, f"{pod}-{volume['name']}"
     for field in volume:  # a volume has few fields, the table many
-        if field in _VOLUME_SECRETS and (name := _dig(volume[field], _VOLUME_SECRETS[field])):
+        if field in _VOLUME_SECRETS and (name := value_at(volume[field], _VOLUME_SECRETS[field])):
             yield "secrets", namespace, name
     for source in (volume.get("projected") or {}).get("sources") or ():
         for field, plural in (("configMap", "configmaps"), ("secret", "secrets")):
             if source.get(field):
                 yield plural, namespace, source[field].get("name", "")
-
-
-def _dig(value: Object | None, path: tuple[str, ...]) -> str:
-    found: object = value
-    for step in path:
-        found = found.get(step) if isinstance(found, dict) else None
-    return found if isinstance(found, str) else ""

@@ -1,6 +1,6 @@
 """The path of the pod template in each kind of workload."""
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, value_at
 from kajitori.apiserver.admission.plugin import PODS, Kind
 
 TEMPLATES: dict[Kind, tuple[str, ...]] = {
@@ -18,6 +18,5 @@ SPECS: dict[Kind, tuple[str, ...]] = {PODS: ("spec",)} | {kind: (*path, "spec") 
 
 
 def spec_at(obj: Object, path: tuple[str, ...]) -> Object:
-    for step in path:
-        obj = obj.get(step) or {}
-    return obj
+    """The pod spec at one of the paths in SPECS; empty if the object has none."""
+    return value_at(obj, path) or {}

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, without_managed_fields
 from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.audit.policy import SHOWN, Decision, Level
 from kajitori.apiserver.authn.user_info import user_info
@@ -77,9 +77,9 @@ def event(facts: EventData, stage: Stage, annotations: Mapping[str, str]) -> Obj
         response = _responded(asked, stage) if reports(stage) or level is Level.REQUEST_RESPONSE else None
         document["responseStatus"] = _response_status(stage, response)
         if level >= Level.REQUEST and sent is not None:
-            document["requestObject"] = _without_managed_fields(sent) if managed else sent
+            document["requestObject"] = _omit_managed_fields(sent) if managed else sent
         if level is Level.REQUEST_RESPONSE and response is not None:
-            document["responseObject"] = _without_managed_fields(response) if managed else response
+            document["responseObject"] = _omit_managed_fields(response) if managed else response
     document["requestReceivedTimestamp"] = micro_timestamp(facts.received_s)
     document["stageTimestamp"] = micro_timestamp(stage.at_s)
     if level < Level.REQUEST:
@@ -170,18 +170,17 @@ def _parsed(body: bytes, content_type: str = "") -> Any:
         return None
 
 
-def _without_managed_fields(document: Any) -> Any:
+def _omit_managed_fields(document: Any) -> Any:
     """A copy of an object, list or table without its managed fields."""
     if not isinstance(document, dict):
         return document
     copy = {**document}
-    if isinstance(metadata := copy.get("metadata"), dict) and "managedFields" in metadata:
-        copy["metadata"] = {key: value for key, value in metadata.items() if key != "managedFields"}
+    if isinstance(copy.get("metadata"), dict):
+        copy = without_managed_fields(copy)
     if isinstance(items := copy.get("items"), list):
-        copy["items"] = [_without_managed_fields(item) for item in items]
+        copy["items"] = [_omit_managed_fields(item) for item in items]
     if isinstance(rows := copy.get("rows"), list):
         copy["rows"] = [
-            {**row, "object": _without_managed_fields(row.get("object"))} if isinstance(row, dict) else row
-            for row in rows
+            {**row, "object": _omit_managed_fields(row.get("object"))} if isinstance(row, dict) else row for row in rows
         ]
     return copy

@@ -27,7 +27,7 @@ _ESTABLISHED = {
 }
 
 
-def status_of(definition: Object, all_definitions: Iterable[Object], now: str) -> Object:
+def next_status(definition: Object, all_definitions: Iterable[Object], now: str) -> Object:
     """The status that the CRD should have. `all_definitions` may include this one as stored."""
     before = definition.get("status") or {}
     conditions = [dict(condition) for condition in before.get("conditions") or ()]

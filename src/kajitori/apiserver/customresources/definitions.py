@@ -29,7 +29,7 @@ from kajitori.api.schema import structural
 from kajitori.api.times import timestamp
 from kajitori.apiserver.customresources.conversion import Call, WebhookConversion
 from kajitori.apiserver.customresources.conversion_cache import Memory, Shown
-from kajitori.apiserver.customresources.definition_status import status_of
+from kajitori.apiserver.customresources.definition_status import next_status
 from kajitori.apiserver.customresources.included import install, is_untouched
 from kajitori.apiserver.customresources.kinds import Kinds, kinds_of, schemas_of
 from kajitori.apiserver.requests.group_index import GroupIndex
@@ -180,7 +180,7 @@ class CustomResourceDefinitions(RestHooks):
 
     def _accept(self, definition: Object) -> None:
         """Decides which names are accepted, and writes the conditions."""
-        definition["status"] = status_of(definition, self._by_group.of(definition["spec"]["group"]), self._now())
+        definition["status"] = next_status(definition, self._by_group.of(definition["spec"]["group"]), self._now())
         if (rejected := condition_of(definition, "NamesAccepted")) is not None and rejected["status"] != "True":
             log.info("CustomResourceDefinition %s: %s", name_of(definition), rejected["message"])
 
@@ -331,11 +331,11 @@ class CustomResourceDefinitions(RestHooks):
         if definition is None or is_deleting(definition):
             return
         others = self._by_group.of(definition["spec"]["group"])
-        if status_of(definition, others, self._now()) == definition.get("status"):
+        if next_status(definition, others, self._now()) == definition.get("status"):
             return
 
         def change(found: Object) -> Object:
-            found["status"] = status_of(found, others, self._now())
+            found["status"] = next_status(found, others, self._now())
             return found
 
         await self._objects.update(CRD, name, "", change)

@@ -9,7 +9,7 @@ import orjson
 from kajitori.api.columns import workloads
 from kajitori.api.errors import BadRequest, Conflict, InternalError, Invalid, NotFound, StatusError
 from kajitori.api.field_errors import invalid
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, value_at
 from kajitori.api.patch import apply, managed_fields, scale_fields
 from kajitori.api.patch.configuration import check_configuration
 from kajitori.api.resource import Resource, ScalePaths
@@ -54,11 +54,7 @@ _CUSTOM_SCALE = replace(SCALE, columns=(*SCALE.columns, AGE))
 
 def _value_at(obj: Any, path: str) -> Any:
     """The value at a path such as `.spec.replicas`; None if it is absent."""
-    for part in path.strip(".").split("."):
-        if not isinstance(obj, dict):
-            return None
-        obj = obj.get(part)
-    return obj
+    return value_at(obj, path.strip(".").split("."))
 
 
 def _set_value_at(obj: Object, path: str, value: Any) -> None:

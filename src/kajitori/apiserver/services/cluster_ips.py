@@ -10,6 +10,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from kajitori.api.errors import InternalError, Invalid
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.api.objects.services import cluster_ips_field
 from kajitori.api.validation.service_addresses import NONE, address_errors, has_cluster_ip, settle_families
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.services.number_pool import AlreadyAllocated, Exhausted, NumberPool, Span, band
@@ -61,10 +62,10 @@ class ClusterIps:
                 spec.pop(field, None)
             return
         settle_families(spec, old["spec"] if old is not None else None, self.families)
-        asked = _given(spec)
+        asked = cluster_ips_field(spec)
         if asked != [NONE]:
             # A Service keeps its addresses even if their range is deleted.
-            held = _given(old["spec"]) if old is not None else []
+            held = cluster_ips_field(old["spec"]) if old is not None else []
             families = spec["ipFamilies"]
             asked += [""] * (len(families) - len(asked))
             for index, family in enumerate(families):
@@ -129,11 +130,7 @@ class ClusterIps:
 
 
 def addresses_of(spec: Object) -> frozenset[Address]:
-    return frozenset(ip_address(ip) for ip in _given(spec) if ip and ip != NONE)
-
-
-def _given(spec: Object) -> list[str]:
-    return list(spec.get("clusterIPs") or ([spec["clusterIP"]] if spec.get("clusterIP") else []))
+    return frozenset(ip_address(ip) for ip in cluster_ips_field(spec) if ip and ip != NONE)
 
 
 def _numbers(addresses: Iterable[Address], version: int) -> list[int]:

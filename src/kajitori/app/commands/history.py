@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from kajitori.api.kinds import journal
+from kajitori.api.meta import without_managed_fields
 from kajitori.api.redaction import redacted
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.commands.options import WhyOptions
@@ -60,8 +61,7 @@ class Change:
         """With its kind, which the items of a list lack, and without managedFields."""
         if obj is None:
             return None
-        metadata = {name: value for name, value in obj["metadata"].items() if name != "managedFields"}
-        return {"apiVersion": self.kind.api_version, "kind": self.kind.kind, **obj, "metadata": metadata}
+        return {"apiVersion": self.kind.api_version, "kind": self.kind.kind, **without_managed_fields(obj)}
 
 
 def _is_custom(api_version: str) -> bool:

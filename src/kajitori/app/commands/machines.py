@@ -27,7 +27,7 @@ def disagreements_of(survey: Survey) -> list[DisagreementStatus]:
     return [DisagreementStatus(each.kind, list(each.machines), each.message, each.remedy) for each in compare(survey)]
 
 
-def status_of(machine: Machine) -> MachineStatus:
+def machine_status(machine: Machine) -> MachineStatus:
     """The facts of a silent machine are left out, because they may no longer be true."""
     facts = machine.current_facts
     return MachineStatus(

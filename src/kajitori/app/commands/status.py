@@ -11,7 +11,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import condition_is, name_of
 from kajitori.api.objects.components import KUBELET, stopped_on
-from kajitori.app.commands.machines import disagreements_of, status_of, survey_machines
+from kajitori.app.commands.machines import disagreements_of, machine_status, survey_machines
 from kajitori.app.settings.features import features_of
 from kajitori.client.http import DirectClient
 from kajitori.client.interface import Disconnected
@@ -94,7 +94,7 @@ def _with_machines(status: ClusterStatus, layout: Layout) -> ClusterStatus:
     survey = survey_machines(layout) if status.api == "ok" else None
     if survey is None:
         return replace(status, machines=None)
-    return replace(status, machines=list(map(status_of, survey.machines)), disagreements=disagreements_of(survey))
+    return replace(status, machines=list(map(machine_status, survey.machines)), disagreements=disagreements_of(survey))
 
 
 def _stopped(layout: Layout, record: ClusterRecord, nodes: Mapping[str, str]) -> list[str]:

@@ -14,7 +14,7 @@ from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.daemonset.nodes import DaemonPods
 from kajitori.controllers.daemonset.placement import make_pod
-from kajitori.controllers.daemonset.plan import plan, status_of
+from kajitori.controllers.daemonset.plan import next_status, plan
 from kajitori.controllers.history import History, pod_hash
 from kajitori.controllers.label_matches import selector_of
 from kajitori.controllers.owned_pods import OwnedPods
@@ -93,7 +93,7 @@ class DaemonSetController(Controller):
         error = await self._carry_out(daemonset, todo.create, todo.delete, digest)
         pods = self._evaluate(daemonset, digest)
         waits = [*resting.values(), self.pods.next_available_s(key)]
-        await self.writes.update_status(DAEMON_SET, daemonset, status_of(daemonset, pods, collisions))
+        await self.writes.update_status(DAEMON_SET, daemonset, next_status(daemonset, pods, collisions))
         if error is not None:
             raise error
         live = {name_of(each) for each in self.history.of(daemonset) if pod_hash(each) in pods.revisions.states()}

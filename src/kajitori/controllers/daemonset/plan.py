@@ -75,7 +75,7 @@ def _serves(pod: PodState | None) -> bool:
     return pod is not None and pod.is_available
 
 
-def status_of(daemonset: Object, pods: DaemonPods, collisions: int | None) -> Object:
+def next_status(daemonset: Object, pods: DaemonPods, collisions: int | None) -> Object:
     """The status, which counts nodes."""
     count = pods.nodes.count
     desired = count(lambda node: node.is_wanted)

@@ -268,7 +268,7 @@ class DeploymentController(Controller):
         """Write the status and the revision. Returns the seconds until the progress deadline must be checked."""
         new, old = revisions.split(deployment, sets)
         now_s = self.clock.now()
-        status = statuses.status_of(deployment, Rollout(new, old, now_s), judge_progress=judge_progress)
+        status = statuses.next_status(deployment, Rollout(new, old, now_s), judge_progress=judge_progress)
         stored = self.deployments.get(key_of(deployment))
         if stored is None:
             return None

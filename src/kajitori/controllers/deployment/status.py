@@ -71,7 +71,7 @@ def _sum(replica_sets: Iterable[Object], field: str) -> int:
     return sum((rs.get("status") or {}).get(field) or 0 for rs in replica_sets)
 
 
-def status_of(deployment: Object, rollout: Rollout, *, judge_progress: bool) -> Object:
+def next_status(deployment: Object, rollout: Rollout, *, judge_progress: bool) -> Object:
     """The whole status. Without `judge_progress` (paused, or only scaled) the condition Progressing stays as it is."""
     status = counters(deployment, rollout)
     conditions = [dict(c) for c in (deployment.get("status") or {}).get("conditions") or ()]

@@ -16,7 +16,7 @@ from kajitori.controllers.label_matches import selector_of
 from kajitori.controllers.owned_pods import OwnedPods
 from kajitori.controllers.statefulset import identity
 from kajitori.controllers.statefulset.members import Members
-from kajitori.controllers.statefulset.plan import Action, Create, Delete, Revisions, plan, status_of
+from kajitori.controllers.statefulset.plan import Action, Create, Delete, Revisions, next_status, plan
 
 
 class StatefulSetController(Controller):
@@ -73,7 +73,7 @@ class StatefulSetController(Controller):
         error = await self._carry_out(statefulset, actions, past)
         members = self.pods.of(statefulset)
         available_in_s = self.pods.next_available_s(key)
-        status = status_of(statefulset, members, revisions, collisions)
+        status = next_status(statefulset, members, revisions, collisions)
         await self.writes.update_status(STATEFUL_SET, statefulset, status)
         if error is not None:
             raise error
@@ -85,7 +85,7 @@ class StatefulSetController(Controller):
         """Update the status of a set that is being deleted; its revisions may be gone already."""
         status = statefulset.get("status") or {}
         revisions = Revisions(status.get("currentRevision") or "", status.get("updateRevision") or "")
-        counted = status_of(statefulset, members, revisions, status.get("collisionCount"))
+        counted = next_status(statefulset, members, revisions, status.get("collisionCount"))
         await self.writes.update_status(STATEFUL_SET, statefulset, counted)
 
     async def _carry_out(

@@ -148,7 +148,7 @@ def _update(statefulset: Object, members: Members, revisions: Revisions) -> list
     return actions
 
 
-def status_of(statefulset: Object, members: Members, revisions: Revisions, collisions: int | None) -> Object:
+def next_status(statefulset: Object, members: Members, revisions: Revisions, collisions: int | None) -> Object:
     """The status for these pods."""
     count = members.states.count
     ready = count(lambda pod: pod.is_ready)

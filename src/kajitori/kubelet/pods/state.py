@@ -1,7 +1,7 @@
 """The node agent's knowledge of one pod: the object, the runtime's records, and what must be remembered in between.
 
 The worker enters everything that happens into a `PodState`. From it `lifecycle.decide` derives the next actions, and
-`status.status_of` the status for the API. Nothing here does any I/O.
+`status.next_status` the status for the API. Nothing here does any I/O.
 """
 
 from collections.abc import Iterator, Sequence

@@ -40,7 +40,7 @@ class NodeAddress:
     ips: tuple[str, ...]
 
 
-def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
+def next_status(state: PodState, node: NodeAddress, now_s: float) -> Object:
     """The status to report. Conditions written by others (readiness gates, disruption) are kept unchanged."""
     spec, old = state.spec, known_status(state)
     now = timestamp(now_s)
@@ -49,8 +49,10 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
     if _is_history(state, old):
         return old
     ending = is_ending(state)
-    inits = [_status_of(state, c, "initContainerStatuses", old, ending) for c in spec.get("initContainers") or ()]
-    mains = [_status_of(state, c, "containerStatuses", old, ending) for c in spec["containers"]]
+    inits = [
+        _next_container_status(state, c, "initContainerStatuses", old, ending) for c in spec.get("initContainers") or ()
+    ]
+    mains = [_next_container_status(state, c, "containerStatuses", old, ending) for c in spec["containers"]]
     extras = [container_status(state, c, ending=ending) for c in spec.get("ephemeralContainers") or ()]
     phase = _phase(state, old)
     status: Object = {
@@ -81,7 +83,7 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
     return found
 
 
-def _status_of(state: PodState, container: Object, field: str, old: Object, ending: bool) -> Object:
+def _next_container_status(state: PodState, container: Object, field: str, old: Object, ending: bool) -> Object:
     """The container's status to report: its current one, or the reported one where that has to stay."""
     status = container_status(state, container, ending=ending)
     reported = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)

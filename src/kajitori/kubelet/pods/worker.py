@@ -41,7 +41,7 @@ from kajitori.kubelet.pods.state import (
     kind_of,
     reported_runs,
 )
-from kajitori.kubelet.pods.status import known_status, status_of
+from kajitori.kubelet.pods.status import known_status, next_status
 from kajitori.kubelet.pods.status_writer import StatusWriter
 from kajitori.kubelet.pods.termination_message import read_message, share_of
 from kajitori.kubelet.probes.throttle import Throttle
@@ -380,7 +380,7 @@ class PodWorker:
         devices = self._context.devices
         self.state.holds_claims = self.state.uid in devices.claims.pods()
         self.state.device_health = devices.health(self.state.pod)
-        status = status_of(self.state, self._context.address, self._context.clock.now())
+        status = next_status(self.state, self._context.address, self._context.clock.now())
         if status != self.state.reported:
             if status["phase"] == "Running" and self.state.reported.get("phase") == "Pending":
                 self._context.metrics.start.add(self._context.clock.monotonic() - (self.state.began_s or 0.0))

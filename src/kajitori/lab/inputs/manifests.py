@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, owner_reference
+from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, owner_reference, value_at
 from kajitori.api.objects.pods import pod_requests
 from kajitori.api.schema.gated_fields import drop_gated_fields
 from kajitori.configuration.section import BadConfiguration, Section
@@ -47,9 +47,7 @@ _FULL = "works only in the full mode: set `mode: full`"
 def template_of(obj: Object) -> tuple[str, Object] | None:
     """The path and the content of the pod that an object describes."""
     for path in ("spec.jobTemplate.spec.template.", "spec.template."):
-        found = obj
-        for name in path.split(".")[:-1]:
-            found = found.get(name) or {}
+        found = value_at(obj, path.rstrip(".").split(".")) or {}
         if "containers" in (found.get("spec") or ()):
             return path, found
     return ("", obj) if obj["kind"] == "Pod" else None

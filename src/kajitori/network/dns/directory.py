@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from kajitori.api.kinds.core import SERVICE
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.objects.services import cluster_ips
 from kajitori.client.cache import Cache, Informer
 from kajitori.network.addresses import canonical
 from kajitori.network.sync.service_slices import ServiceSlices, service_of
@@ -18,7 +19,7 @@ class CacheDirectory:
     def __init__(self, cache: Cache, namespaces: Informer | None = None) -> None:
         self.namespaces = namespaces
         self.services = cache.informer(SERVICE)
-        self.services.add_index(_BY_IP, _cluster_ips)
+        self.services.add_index(_BY_IP, _service_addresses)
         self._slices = ServiceSlices(cache)
         self.endpoint_slices = self._slices.informer
         self.endpoint_slices.add_index(_BY_ENDPOINT, _endpoint_addresses)
@@ -41,10 +42,8 @@ class CacheDirectory:
         return self.namespaces.get(ObjectKey("", name)) is not None
 
 
-def _cluster_ips(service: Object) -> Iterable[str]:
-    spec = service.get("spec") or {}
-    found = spec.get("clusterIPs") or [spec.get("clusterIP") or ""]
-    return [canonical(ip) for ip in found if ip and ip != "None"]
+def _service_addresses(service: Object) -> Iterable[str]:
+    return [canonical(ip) for ip in cluster_ips(service.get("spec") or {})]
 
 
 def _endpoint_addresses(piece: Object) -> Iterable[str]:

@@ -18,6 +18,7 @@ import dns.rdatatype
 import dns.rrset
 
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.objects.services import cluster_ips
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType, addresses, if_asked, services
 from kajitori.network.dns.reverse import ReverseZones, address_of, is_reverse
@@ -133,7 +134,7 @@ class Zone:
             case []:
                 if kind == dns.rdatatype.SRV:
                     return self._cluster_srv(name, key, spec, None, kind)
-                return addresses(kind, name, _cluster_ips(spec))
+                return addresses(kind, name, cluster_ips(spec))
             case [port, protocol] if port.startswith("_") and protocol.startswith("_"):
                 wanted = (port[1:], protocol[1:])
                 if not headless:
@@ -188,7 +189,7 @@ class Zone:
             (port["port"], self._name_of(key), address)
             for port in spec.get("ports") or ()
             if wanted in (None, (port.get("name") or "", (port.get("protocol") or "TCP").lower()))
-            for address in _cluster_ips(spec)
+            for address in cluster_ips(spec)
         ]
         return services(kind, name, records) if records else None
 
@@ -215,7 +216,3 @@ class Zone:
             service_found = self._directory.service(key)
             if service_found and service_found["spec"].get("clusterIP") == "None":
                 yield from (f"{t.host}.{self._name_of(key)}" for t in targets_of(piece) if t.ip == ip)
-
-
-def _cluster_ips(spec: dict[str, Any]) -> list[str]:
-    return spec.get("clusterIPs") or [spec["clusterIP"]]

@@ -17,6 +17,7 @@ from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any
 
 from kajitori.api.meta import Object, annotations_of, key_of, labels_of
+from kajitori.api.objects.services import cluster_ips
 from kajitori.api.well_known import ANNOTATION_SOURCE_RANGES
 from kajitori.kit.addresses import Network, with_port
 from kajitori.network.family import IPV4, IPFamily, collapsed, within
@@ -119,7 +120,7 @@ def udp_endpoints(
     A flow stays with an endpoint that still serves while it terminates, whatever policies and hints say about new
     flows.
     """
-    addresses = cluster_ips(service, config.family)
+    addresses = _cluster_ips_in(service, config.family)
     if not addresses:
         return {}
     spec, slices = service["spec"], list(slices)
@@ -144,12 +145,8 @@ def health_check_port(service: Object) -> int:
     return int(spec.get("healthCheckNodePort") or 0)
 
 
-def cluster_ips(service: Object, family: IPFamily = IPV4) -> list[str]:
-    """The Service's addresses inside the cluster; none for headless and ExternalName Services."""
-    spec = service.get("spec") or {}
-    if spec.get("type") == "ExternalName" or spec.get("clusterIP") in (None, "", "None"):
-        return []
-    return [family.written(ip) for ip in family.of(spec.get("clusterIPs") or [spec["clusterIP"]])]
+def _cluster_ips_in(service: Object, family: IPFamily) -> list[str]:
+    return [family.written(ip) for ip in family.of(cluster_ips(service.get("spec") or {}))]
 
 
 def _external_ips(service: Object, family: IPFamily) -> list[str]:
@@ -160,7 +157,7 @@ def compile_service(
     service: Object, slices: Iterable[Object], config: RuleConfig, find: FindBackends = backends
 ) -> Ruleset:
     """The rules of one Service; empty when another proxy is responsible for it, or it has no address."""
-    addresses = cluster_ips(service, config.family)
+    addresses = _cluster_ips_in(service, config.family)
     if not addresses or PROXY_NAME_LABEL in labels_of(service):
         return Ruleset()
     spec = service["spec"]

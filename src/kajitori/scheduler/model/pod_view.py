@@ -6,6 +6,7 @@ from itertools import chain
 from typing import Any
 
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.node_fit import matches_taint
 from kajitori.api.objects.pods import Amounts, HostPort
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.kit.once import once
@@ -194,7 +195,7 @@ class PodView:
         return self._of_spec.tolerations_key
 
     def tolerates(self, key: str, value: str, effect: str) -> bool:
-        return any(_tolerates(toleration, key, value, effect) for toleration in self.tolerations)
+        return any(matches_taint(toleration, key, value, effect) for toleration in self.tolerations)
 
     @once
     def _affinity(self) -> Object:
@@ -285,14 +286,3 @@ class PodView:
         if extra:
             document["matchExpressions"] = [*(document.get("matchExpressions") or ()), *extra]
         return from_label_selector(document)
-
-
-def _tolerates(toleration: Object, key: str, value: str, effect: str) -> bool:
-    if toleration.get("effect") and toleration["effect"] != effect:
-        return False
-    if toleration.get("key") and toleration["key"] != key:
-        return False
-    operator = toleration.get("operator") or "Equal"
-    if operator == "Exists":
-        return True
-    return bool(toleration.get("key")) and operator == "Equal" and (toleration.get("value") or "") == value

@@ -1,7 +1,7 @@
 """Whether an object has reached the state that it asks for, by its own status. Pure."""
 
 from kajitori.api.kinds import apps, batch, core
-from kajitori.api.meta import Object, condition_is, is_deleting
+from kajitori.api.meta import Object, condition_is, is_deleting, status_of
 from kajitori.api.objects.pods import is_ready, node_name, phase
 from kajitori.api.resource import Resource
 from kajitori.api.services import load_balancer_addresses
@@ -12,11 +12,6 @@ from kajitori.why.reader import last_seen
 
 GRACE_S = 60
 """The time that a step without an error may take before it counts as a failure."""
-
-
-def status_of(obj: Object) -> Object:
-    status = obj.get("status")
-    return status if isinstance(status, dict) else {}
 
 
 def age_s(obj: Object, now_s: float) -> float:

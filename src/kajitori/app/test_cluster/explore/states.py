@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import orjson
 
 from kajitori.api.difference import difference
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of, without_managed_fields
 from kajitori.api.redaction import HIDDEN, redacted
 from kajitori.app.test_cluster.explore.copies import describe_mismatches, find_copies, list_texts
 from kajitori.app.test_cluster.explore.times import mask_times, newest_creation_s
@@ -220,17 +220,15 @@ def _normalize(
         else:
             remaining.append(obj)
     uids = {uid_of(obj) for obj in objects}
-    text = _TOKEN_VOLUME.sub("kube-api-access-*", orjson.dumps([_without_managers(obj) for obj in remaining]).decode())
+    text = _TOKEN_VOLUME.sub(
+        "kube-api-access-*", orjson.dumps([without_managed_fields(obj) for obj in remaining]).decode()
+    )
     if names := _generated_names(objects):
         pattern = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
         text = re.sub(pattern, lambda found: names[found[0]], text)
     unknown = "" if keeps_unknown_uids else "<unknown uid>"
     text = _UID.sub(lambda found: "<uid>" if found[0] in uids else unknown or found[0], text)
     return done + [_normalize_object(obj) for obj in mask_times(orjson.loads(text), newest_creation_s(objects))]
-
-
-def _without_managers(obj: Object) -> Object:
-    return {**obj, "metadata": {**obj["metadata"], "managedFields": None}}
 
 
 def _generated_names(objects: Iterable[Object]) -> Mapping[str, str]:

@@ -16,7 +16,7 @@ from kajitori.learn.shell.kubectl.delete import remove, wait_until_gone
 from kajitori.learn.shell.kubectl.differences import patched, three_way
 from kajitori.learn.shell.kubectl.edits import record_cause
 from kajitori.learn.shell.kubectl.errors import Error, from_source
-from kajitori.learn.shell.kubectl.printing import as_list, json_text, without_managers
+from kajitori.learn.shell.kubectl.printing import as_list, as_printed, json_text
 from kajitori.learn.shell.kubectl.targets import from_files, select
 from kajitori.learn.shell.kubectl.yaml_text import yaml_text
 
@@ -73,7 +73,7 @@ def _mask_data(before: Object, after: Object) -> None:
 def _diff_lines(obj: Object) -> list[str]:
     if obj.get("kind") == "Secret":  # the annotation repeats its data
         obj["metadata"].get("annotations", {}).pop(ANNOTATION_LAST_APPLIED, None)
-    return yaml_text(without_managers(obj)).splitlines(keepends=True) if obj else []
+    return yaml_text(as_printed(obj)).splitlines(keepends=True) if obj else []
 
 
 async def view_last_applied(k: Kubectl) -> None:

@@ -9,7 +9,7 @@ from kajitori.api.objects.pods import containers_of
 from kajitori.client.wire import read_all
 from kajitori.learn.shell.kubectl.command import Kubectl
 from kajitori.learn.shell.kubectl.kubeconfig import SERVER
-from kajitori.learn.shell.kubectl.printing import json_text, without_managers
+from kajitori.learn.shell.kubectl.printing import as_printed, json_text
 
 _DUMPED = ("events", "replication-controllers", "services", "daemonsets", "deployments", "replicasets", "pods")
 
@@ -39,12 +39,12 @@ async def dump(k: Kubectl) -> None:
 
 
 async def _dump_files(k: Kubectl) -> AsyncIterator[tuple[str, str]]:
-    yield "nodes.json", json_text(without_managers(await k.read("/api/v1/nodes")), 4) + "\n"
+    yield "nodes.json", json_text(as_printed(await k.read("/api/v1/nodes")), 4) + "\n"
     namespaces = k.flags.listed("namespaces") or ["kube-system", k.namespace]
     for namespace in map(name_of, await k.items("/api/v1/namespaces")) if k.all_namespaces else namespaces:
         for name in _DUMPED:
             found = await k.read((await k.kind(name.replace("-", ""))).path(namespace))
-            yield f"{namespace}/{name}.json", json_text(without_managers(found), 4) + "\n"
+            yield f"{namespace}/{name}.json", json_text(as_printed(found), 4) + "\n"
             for pod in found["items"] if name == "pods" else ():
                 logs = [await _read_log(k, pod, each["name"]) for each in containers_of(pod["spec"])]
                 yield f"{namespace}/{name_of(pod)}/logs.txt", "".join(logs)

@@ -9,7 +9,7 @@ from kajitori.learn.shell.kubectl.command import Kubectl, Target
 from kajitori.learn.shell.kubectl.differences import three_way
 from kajitori.learn.shell.kubectl.edits import record_cause
 from kajitori.learn.shell.kubectl.errors import Error, error_text
-from kajitori.learn.shell.kubectl.printing import as_list, without_managers
+from kajitori.learn.shell.kubectl.printing import as_list, as_printed
 from kajitori.learn.shell.kubectl.sources import parse_documents
 from kajitori.learn.shell.kubectl.targets import select
 from kajitori.learn.shell.kubectl.yaml_text import yaml_text
@@ -31,7 +31,7 @@ async def edit(k: Kubectl) -> None:
     if not targets:
         raise Error("edit cancelled, no objects found")
     for target in targets:
-        target.obj = without_managers(target.obj)
+        target.obj = as_printed(target.obj)
     text = (k.printer or yaml_text)(as_list([each.obj for each in targets], {}) if targets[1:] else targets[0].obj)
     path = f"/tmp/kubectl-edit-{k.call.pid}.{k.flags.text('output') or 'yaml'}"  # noqa: S108  # in memory
     problem = ""

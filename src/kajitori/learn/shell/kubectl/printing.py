@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, without_managed_fields
 from kajitori.api.values.go_text import go_text, quoted
 from kajitori.api.values.json_path import Unfit, compile_path
 from kajitori.learn.shell.flags import Flags
@@ -36,10 +36,10 @@ def printer_for(flags: Flags, *, has_tables: bool) -> Printer | None:
     if not output or (has_tables and output == "wide"):
         return None
     if output.lower() == "json":
-        return lambda obj: json_text(obj if keeps else without_managers(obj), 4) + "\n"
+        return lambda obj: json_text(obj if keeps else as_printed(obj), 4) + "\n"
     if output.lower() == "yaml":
         separators = iter([""])
-        return lambda obj: next(separators, "---\n") + yaml_text(obj if keeps else without_managers(obj))
+        return lambda obj: next(separators, "---\n") + yaml_text(obj if keeps else as_printed(obj))
     if output == "name":
         return lambda obj: "".join(f"{_name(each)}\n" for each in _items(obj))
     if build := {
@@ -69,12 +69,13 @@ def _items(obj: Object) -> list[Object]:
     return obj["items"] if obj.get("kind") == "List" else [obj]
 
 
-def without_managers(obj: Object) -> Object:
+def as_printed(obj: Object) -> Object:
+    """An object or a list as kubectl prints it without `--show-managed-fields`."""
     if "metadata" not in obj:
         return obj
     if obj.get("kind", "").endswith("List") and "items" in obj:
-        return obj | {"items": [without_managers(each) for each in obj["items"]]}
-    return obj | {"metadata": {key: value for key, value in obj["metadata"].items() if key != "managedFields"}}
+        return obj | {"items": [as_printed(each) for each in obj["items"]]}
+    return without_managed_fields(obj)
 
 
 def _name(obj: Object) -> str:
