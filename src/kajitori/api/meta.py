@@ -116,7 +116,7 @@ def object_reference(obj: Object) -> Object:
 
 
 def condition_of(obj: Object, kind: str) -> Object | None:
-    conditions: Iterable[Object] = (obj.get("status") or {}).get("conditions") or ()
+    conditions: Iterable[Object] = status_of(obj).get("conditions") or ()
     for condition in conditions:
         if condition.get("type") == kind:
             return condition

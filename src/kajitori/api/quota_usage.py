@@ -5,7 +5,7 @@ Source: the "Resource Quotas" page: compute, storage and object count quotas, an
 
 from collections.abc import Callable, Iterable, Mapping
 
-from kajitori.api.meta import Object, condition_of, name_of
+from kajitori.api.meta import Object, annotations_of, condition_of, name_of, spec_of, status_of
 from kajitori.api.objects.pods import is_sidecar, is_terminal, qos_class
 from kajitori.api.objects.resource_claims import CLASS_RESOURCE_PREFIX
 from kajitori.api.times import parse_timestamp
@@ -93,7 +93,7 @@ def extended_usage(claim: Object, find_class: Callable[[str], Object | None], co
     for name, amount in _devices(claim["spec"]).items():
         device_class = name.removesuffix(_BY_DEVICE_CLASS)
         usage[f"requests.{CLASS_RESOURCE_PREFIX}{device_class}"] = amount
-        if resource := ((find_class(device_class) or {}).get("spec") or {}).get("extendedResourceName"):
+        if resource := spec_of(find_class(device_class) or {}).get("extendedResourceName"):
             _add(usage, {f"requests.{resource}": amount})
     return growth(usage, covered)
 
@@ -118,7 +118,7 @@ def _pod(pod: Object) -> Usage:
 def _needs(pod: Object, side: str) -> Usage:
     """The most that a pod needs at a time: all containers with the sidecars, or an init container with the sidecars
     before it. Resources of the pod itself take precedence (KEP-2837)."""
-    spec, status = pod["spec"], pod.get("status") or {}
+    spec, status = pod["spec"], status_of(pod)
     reports = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
     statuses = {each["name"]: each for each in reports}
     is_infeasible = (condition_of(pod, "PodResizePending") or {}).get("reason") == "Infeasible"
@@ -185,9 +185,9 @@ def _service(spec: Object) -> Usage:
 def _claim(claim: Object) -> Usage:
     text = ((claim["spec"].get("resources") or {}).get("requests") or {}).get("storage")
     usage = {"requests.storage": quantity.parse(text)} if text else {}
-    if allocated := ((claim.get("status") or {}).get("allocatedResources") or {}).get("storage"):
+    if allocated := (status_of(claim).get("allocatedResources") or {}).get("storage"):
         _raise(usage, {"requests.storage": quantity.parse(allocated)})
-    named = (claim["metadata"].get("annotations") or {}).get(ANNOTATION_STORAGE_CLASS)
+    named = annotations_of(claim).get(ANNOTATION_STORAGE_CLASS)
     if storage_class := named or claim["spec"].get("storageClassName"):
         head = f"{storage_class}.storageclass.storage.k8s.io/"
         usage |= {f"{head}{name}": amount for name, amount in usage.items()}
@@ -228,7 +228,7 @@ def _has_attributes_class(scope: Object, claim: Object) -> bool:
     (KEP-3751)."""
     if scope["scopeName"] != "VolumeAttributesClass":
         return False
-    status = claim.get("status") or {}
+    status = status_of(claim)
     names: tuple[str | None, ...] = (
         claim["spec"].get("volumeAttributesClassName"),
         status.get("currentVolumeAttributesClassName"),

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 
-from kajitori.api.meta import Object, value_at
+from kajitori.api.meta import Object, status_of, value_at
 
 Fields = Mapping[str, Callable[[Object], str]]
 
@@ -45,7 +45,7 @@ def _reader(steps: list[str], absent: str) -> Callable[[Object], str]:
 
 
 def _pod_ip(pod: Object) -> str:
-    status = pod.get("status") or {}
+    status = status_of(pod)
     addresses = status.get("podIPs") or ()
     return (addresses[0].get("ip") if addresses else status.get("podIP")) or ""
 

@@ -3,7 +3,7 @@
 from kajitori.api.defaults.status import keep_status
 from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.validation.service_addresses import (
     contradictions,
     has_cluster_ip,
@@ -108,5 +108,5 @@ LOAD_BALANCER_CONDITION = "kajitori.io/LoadBalancer"
 
 
 def load_balancer_addresses(service: Object) -> list[str]:
-    ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    ingress = (status_of(service).get("loadBalancer") or {}).get("ingress") or ()
     return [entry.get("ip") or entry.get("hostname") or "" for entry in ingress]

@@ -7,7 +7,7 @@ import sys
 from functools import lru_cache
 from typing import Any
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 
@@ -45,7 +45,7 @@ class Compactor:
         if (obj.get("apiVersion"), kind) not in self._kinds:
             return obj
         models, owners = self._models, metadata.get("ownerReferences")
-        phase = (obj.get("status") or {}).get("phase", "")
+        phase = status_of(obj).get("phase", "")
         same_owner = (kind, phase, owners[0]["uid"] if owners else "")
         any_owner = (kind, phase, "")
         model = models.pop(same_owner, None) or models.get(any_owner) or {}
@@ -60,7 +60,7 @@ class Compactor:
 
 def _is_new_phase(phase: str, earlier: Object) -> bool:
     """Whether the status is closer to that of another object than to the earlier one."""
-    return bool(phase) and (phase == "Pending" or phase != (earlier.get("status") or {}).get("phase"))
+    return bool(phase) and (phase == "Pending" or phase != status_of(earlier).get("phase"))
 
 
 def _shared(new: Object, model: Object) -> Object:

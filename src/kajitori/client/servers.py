@@ -5,7 +5,7 @@ Each server keeps a Lease in kube-system, as upstream's do. An annotation of our
 
 from collections.abc import Iterable, Iterator
 
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import Object, annotations_of, spec_of
 from kajitori.api.times import parse_timestamp
 
 NAMESPACE = "kube-system"
@@ -57,6 +57,6 @@ def servers_of(leases: Iterable[Object]) -> Iterator[str]:
 
 def has_expired(lease: Object, now_s: float) -> bool:
     """Whether a lease is over. One without a time or a duration counts as expired, as upstream has it."""
-    spec = lease.get("spec") or {}
+    spec = spec_of(lease)
     renewed, duration_s = spec.get("renewTime"), spec.get("leaseDurationSeconds")
     return not renewed or duration_s is None or parse_timestamp(renewed) + float(duration_s) < now_s

@@ -6,7 +6,7 @@ from kajitori.api.kinds.batch import JOB
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD, REPLICATION_CONTROLLER
 from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.kinds.storage import STORAGE_CLASS
-from kajitori.api.meta import controller_of, namespace_of, uid_of
+from kajitori.api.meta import controller_of, namespace_of, status_of, uid_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.pod_claims import claims_of
 from kajitori.api.objects.pods import is_active
@@ -33,7 +33,7 @@ def note_caveats(inventory: Inventory) -> None:
         if storage_class.get("provisioner") not in _PROVISIONERS:
             report.add(Action.NOTE, "new claims stay Pending, because their provisioner does not run", storage_class)
     for node in inventory.of(NODE):
-        if not (node.get("status") or {}).keys() & {"allocatable", "capacity"}:
+        if not status_of(node).keys() & {"allocatable", "capacity"}:
             report.add(Action.NOTE, "nodes without a status get the default size of simulated nodes", node)
     if not inventory.was_read(POD):
         report.add(Action.NOTE, "none were read, so the nodes are empty until workloads create new ones", POD.plural)

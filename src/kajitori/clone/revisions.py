@@ -6,7 +6,7 @@ from collections import Counter
 
 from kajitori.api.kinds.apps import CONTROLLER_REVISION, DAEMON_SET, DEPLOYMENT, REPLICA_SET, STATEFUL_SET
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, annotations_of, controller_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, annotations_of, controller_of, labels_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import is_active
 from kajitori.api.resource import Resource
 from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH, LABEL_POD_TEMPLATE_HASH
@@ -42,7 +42,7 @@ def match_revisions(inventory: Inventory) -> None:
     for resource in (STATEFUL_SET, DAEMON_SET):
         for owner in inventory.of(resource):
             # An owner that its controller has not seen yet is about to roll out in the source too.
-            if (owner.get("status") or {}).get("observedGeneration", 1) >= owner["metadata"]["generation"]:
+            if status_of(owner).get("observedGeneration", 1) >= owner["metadata"]["generation"]:
                 past = sorted(revisions.get(uid_of(owner), ()), key=lambda each: each["revision"])
                 _match_revision(inventory, owner, past, pods.get(uid_of(owner), []))
 
@@ -74,7 +74,7 @@ def _match_revision(inventory: Inventory, owner: Object, past: list[Object], pod
         digest = _daemon_hash(owner, pods)
         name = digest and f"{name_of(owner)}-{digest}"
     else:
-        name = (owner.get("status") or {}).get("updateRevision") or ""
+        name = status_of(owner).get("updateRevision") or ""
         current, digest = next((each for each in past if name_of(each) == name), None), name.rpartition("-")[2]
     if current is not None:
         if find_current(owner, past) is not current:
@@ -92,7 +92,7 @@ def _match_revision(inventory: Inventory, owner: Object, past: list[Object], pod
 
 def _daemon_hash(daemonset: Object, pods: list[Object]) -> str:
     """The hash of the pods with the present template; empty if there are none."""
-    status, generation = daemonset.get("status") or {}, annotations_of(daemonset).get(GENERATION_ANNOTATION)
+    status, generation = status_of(daemonset), annotations_of(daemonset).get(GENERATION_ANNOTATION)
     is_updated = status.get("updatedNumberScheduled", 0) >= status.get("currentNumberScheduled", 0)
     current = [pod for pod in pods if is_updated or labels_of(pod).get(GENERATION_LABEL) == generation]
     return labels_of(current[-1]).get(LABEL_CONTROLLER_REVISION_HASH, "") if current else ""

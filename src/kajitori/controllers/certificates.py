@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable
 
 from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST, POD_CERTIFICATE_REQUEST
-from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.meta import Object, ObjectKey, status_of
 from kajitori.api.served import served
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.context import Context
@@ -18,7 +18,7 @@ POD_REQUEST_S = 15 * 60.0
 
 def forgotten_at_s(request: Object) -> float:
     """When the request is to be deleted, in epoch seconds."""
-    status, spec = request.get("status") or {}, request["spec"]
+    status, spec = status_of(request), request["spec"]
     conditions = {c["type"]: c.get("lastUpdateTime") for c in status.get("conditions") or ()}
     if not conditions:
         return parse_timestamp(request["metadata"]["creationTimestamp"]) + UNDECIDED_S

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 
 from kajitori.api.kinds.core import POD
 from kajitori.api.kinds.dynamic_resources import DEVICE_TAINT_RULE, RESOURCE_CLAIM, RESOURCE_SLICE
-from kajitori.api.meta import Object, ObjectKey, condition_of, is_deleting, key_of, namespace_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, condition_of, is_deleting, key_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.device_taints import selects_device
 from kajitori.api.objects.node_fit import tolerates
 from kajitori.api.objects.pods import is_terminal, node_name
@@ -136,7 +136,7 @@ class DeviceTaintEvictionController(Controller):
                 return left_s
         condition = eviction_condition(rule, self._impact(rule))
         if condition != known:
-            others = [each for each in (rule.get("status") or {}).get("conditions") or () if each["type"] != CONDITION]
+            others = [each for each in status_of(rule).get("conditions") or () if each["type"] != CONDITION]
             conditions = [*others, {**condition, "lastTransitionTime": timestamp(now_s)}]
             await self.writes.update_status(resource, rule, {"conditions": conditions})
         return STATUS_PERIOD_S if condition["status"] == "True" else None

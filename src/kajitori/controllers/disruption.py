@@ -18,6 +18,7 @@ from kajitori.api.meta import (
     name_of,
     namespace_of,
     set_condition,
+    status_of,
     uid_of,
 )
 from kajitori.api.objects.pods import is_ready, is_terminal
@@ -134,7 +135,7 @@ def budget_status(budget: Object, pods: CoveredPods, scale: int) -> Budget:
 
 def next_status(budget: Object, pods: CoveredPods, verdict: Budget, now_s: float) -> tuple[Object, float | None]:
     """The status, and the seconds until a pending eviction expires."""
-    old = budget.get("status") or {}
+    old = status_of(budget)
     pending, again_s = _pending(old.get("disruptedPods") or {}, pods, now_s)
     healthy = pods.count_healthy(evicted=pending)
     allowed = max(0, healthy - verdict.desired_healthy) if verdict.expected > 0 else 0
@@ -154,7 +155,7 @@ def next_status(budget: Object, pods: CoveredPods, verdict: Budget, now_s: float
 
 def failed_status(budget: Object, message: str, now_s: float) -> Object:
     """The status when the budget cannot be evaluated: no pod may be evicted, and the observed generation stays."""
-    status = {**(budget.get("status") or {}), "disruptionsAllowed": 0}
+    status = {**status_of(budget), "disruptionsAllowed": 0}
     for count in ("currentHealthy", "desiredHealthy", "expectedPods"):
         status.setdefault(count, 0)
     status["conditions"] = _conditions(status, "False", "SyncFailed", message, now_s)
@@ -260,7 +261,7 @@ class DisruptionController(Controller):
 
     def _report_undeleted(self, budget: Object, pods: CoveredPods, pending: Object) -> None:
         """Record an event for each pod whose eviction was granted, but has expired without a deletion."""
-        lapsed = (budget.get("status") or {}).get("disruptedPods", {}).keys() - pending.keys()
+        lapsed = status_of(budget).get("disruptedPods", {}).keys() - pending.keys()
         for name in sorted(filter(pods.is_staying, lapsed)):
             if pod := self.pods.get(ObjectKey(namespace_of(budget), name)):
                 message = f"Pod was expected by PDB {key_of(budget)} to be deleted but it wasn't"

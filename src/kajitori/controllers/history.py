@@ -14,6 +14,7 @@ from kajitori.api.meta import (
     labels_of,
     name_of,
     owner_reference,
+    status_of,
     uid_of,
 )
 from kajitori.api.resource import Resource
@@ -107,7 +108,7 @@ class History:
             CONTROLLER_REVISION,
             among=lambda revision: not self.keeps_strays or selector.matches(labels_of(revision)),
         )
-        status = owner.get("status") or {}
+        status = status_of(owner)
         collisions = status.get("collisionCount")
         past = self.of(owner)
         number = max((r["revision"] for r in past), default=0) + 1
@@ -145,7 +146,7 @@ def find_current(owner: Object, past: Sequence[Object]) -> Object | None:
     """
     wanted = snapshot(owner)
     equal = [revision for revision in past if revision["data"] == wanted]
-    named = (owner.get("status") or {}).get("updateRevision")
+    named = status_of(owner).get("updateRevision")
     if equal:
         return next((revision for revision in equal if name_of(revision) == named), equal[-1])
     if past and _has_template(past[-1]) and make_equal_pods(template_of(past[-1]), owner["spec"]["template"]):

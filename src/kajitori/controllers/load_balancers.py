@@ -23,6 +23,7 @@ from kajitori.api.meta import (
     name_of,
     namespace_of,
     set_condition,
+    status_of,
 )
 from kajitori.api.objects.machines import SERVES_INGRESS, STREAM_PORTS, internal_ips, machine_addresses
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
@@ -303,7 +304,7 @@ class LoadBalancerController(Controller):
 
     async def _write(self, service: Object, balancer: Object, condition: Mapping[str, str] | None) -> None:
         """Write the Service's addresses and its condition; None removes the condition."""
-        status = service.get("status") or {}
+        status = status_of(service)
         conditions = [dict(each) for each in status.get("conditions") or () if condition or each["type"] != SERVED]
         if condition:
             set_condition(conditions, dict(condition), timestamp(self.clock.now()))

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from kajitori.api.errors import MethodNotAllowed, NotFound, StatusError
 from kajitori.api.kinds.core import CONFIG_MAP, EVENT, NAMESPACE, POD, SERVICE_ACCOUNT
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, set_condition
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, set_condition, status_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.interface import Disconnected, WatchEventType
@@ -205,7 +205,7 @@ class NamespaceController(Controller):
                 await self.writes.delete(resource, obj, propagation="Background")
 
     async def _report(self, namespace: Object, left: Leftovers) -> Object:
-        status = {**(namespace.get("status") or {}), "phase": "Terminating"}
+        status = {**status_of(namespace), "phase": "Terminating"}
         conditions = [dict(c) for c in status.get("conditions") or ()]
         for condition in conditions_of(left):
             set_condition(conditions, condition, timestamp(self.clock.now()))
@@ -216,7 +216,7 @@ class NamespaceController(Controller):
 
 
 def is_active(namespace: Object) -> bool:
-    return (namespace.get("status") or {}).get("phase") != "Terminating" and not is_deleting(namespace)
+    return status_of(namespace).get("phase") != "Terminating" and not is_deleting(namespace)
 
 
 class InEveryNamespace(Controller):

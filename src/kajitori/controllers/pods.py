@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import orjson
 
-from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference, uid_of
+from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference, status_of, uid_of
 from kajitori.api.objects.pods import is_ready, is_sidecar, node_name, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import ANNOTATION_DELETION_COST
@@ -161,7 +161,7 @@ def _log_age(since_s: float | None, now_s: float) -> int:
 
 def _fewer_restarts(pod: Object) -> tuple[int, int]:
     """The highest restart counts among the pod's main containers and among its sidecars, both negated."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     sidecars = {c["name"] for c in pod["spec"].get("initContainers") or () if is_sidecar(c)}
     main = (c.get("restartCount", 0) for c in status.get("containerStatuses") or ())
     beside = (c.get("restartCount", 0) for c in status.get("initContainerStatuses") or () if c["name"] in sidecars)

@@ -7,7 +7,17 @@ from typing import ClassVar, NamedTuple
 
 from kajitori.api.kinds.apps import REPLICA_SET
 from kajitori.api.kinds.core import POD, REPLICATION_CONTROLLER
-from kajitori.api.meta import Object, ObjectKey, condition_of, controller_of, is_deleting, key_of, labels_of, name_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    condition_of,
+    controller_of,
+    is_deleting,
+    key_of,
+    labels_of,
+    name_of,
+    status_of,
+)
 from kajitori.api.objects.pods import is_active, is_ready, is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_set
@@ -132,7 +142,7 @@ def next_status(
 
 def _conditions(owner: Object, failure: Object | None, now_s: float) -> list[Object]:
     """The owner's conditions, with `ReplicaFailure` only if there is a failure."""
-    others = [each for each in (owner.get("status") or {}).get("conditions") or () if each["type"] != "ReplicaFailure"]
+    others = [each for each in status_of(owner).get("conditions") or () if each["type"] != "ReplicaFailure"]
     if failure is None:
         return others
     present = condition_of(owner, "ReplicaFailure")

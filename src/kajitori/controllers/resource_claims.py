@@ -17,6 +17,8 @@ from kajitori.api.meta import (
     key_of,
     name_of,
     namespace_of,
+    spec_of,
+    status_of,
     uid_of,
 )
 from kajitori.api.objects.pods import is_terminal, node_name
@@ -44,7 +46,7 @@ def claims_from_templates(pod: Object) -> list[tuple[str, str]]:
 
 def names_given(pod: Object) -> dict[str, str]:
     """Maps the pod's own names to the claims that were created; an empty value means that no claim is needed."""
-    found = (pod.get("status") or {}).get("resourceClaimStatuses") or ()
+    found = status_of(pod).get("resourceClaimStatuses") or ()
     return {claim["name"]: claim.get("resourceClaimName") or "" for claim in found}
 
 
@@ -69,7 +71,7 @@ def make_claim(pod: Object, name: str, template: Object) -> Object:
             "annotations": {**(meta.get("annotations") or {}), OF_POD: name},
             "ownerReferences": [reference],
         },
-        "spec": copy.deepcopy(spec.get("spec") or {}),
+        "spec": copy.deepcopy(spec_of(spec)),
     }
 
 
@@ -147,7 +149,7 @@ class ClaimReleaseController(Controller):
         claim = self.claims.get(key)
         if claim is None:
             return None
-        status = claim.get("status") or {}
+        status = status_of(claim)
         reserved = status.get("reservedFor") or []
         left = [consumer for consumer in reserved if not await self._is_gone(key.namespace, consumer)]
         if status.get("allocation") is not None:
@@ -190,7 +192,7 @@ class ClaimReleaseController(Controller):
         """Free an unused claim: first remove the scheduler's allocation, then the finalizer that protects it."""
         finalizers = list(claim["metadata"].get("finalizers") or ())
         dropped = {"reservedFor", "allocation", "devices"} if FINALIZER in finalizers else {"reservedFor"}
-        status = {field: value for field, value in (claim.get("status") or {}).items() if field not in dropped}
+        status = {field: value for field, value in status_of(claim).items() if field not in dropped}
         claim = await self.writes.update_status(RESOURCE_CLAIM, claim, status)
         if FINALIZER not in finalizers:
             return claim

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from ipaddress import ip_address, ip_network
 
 from kajitori.api.kinds.networking import IP_ADDRESS, SERVICE_CIDR
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, set_condition
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, set_condition, status_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.api.well_known import FINALIZER_SERVICE_CIDR, LABEL_IP_ADDRESS_MANAGED_BY
 from kajitori.controllers.context import Context
@@ -74,7 +74,7 @@ class ServiceCidrController(Controller):
         return await self.writes.patch(SERVICE_CIDR, cidr, {"metadata": meta})
 
     async def _report(self, cidr: Object, condition: Object) -> None:
-        status = cidr.get("status") or {}
+        status = status_of(cidr)
         conditions = [dict(present) for present in status.get("conditions") or ()]
         set_condition(conditions, condition, timestamp(self.clock.now()))
         await self.writes.update_status(SERVICE_CIDR, cidr, {**status, "conditions": conditions})

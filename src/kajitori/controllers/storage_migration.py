@@ -10,7 +10,17 @@ from copy import deepcopy
 from kajitori.api.errors import Conflict, NotFound, StatusError
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.kinds.storage_migration import STORAGE_VERSION_MIGRATION
-from kajitori.api.meta import Object, ObjectKey, condition_is, condition_of, key_of, name_of, set_condition, uid_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    condition_is,
+    condition_of,
+    key_of,
+    name_of,
+    set_condition,
+    status_of,
+    uid_of,
+)
 from kajitori.api.resource import Resource
 from kajitori.api.served import served
 from kajitori.api.times import parse_timestamp, timestamp
@@ -179,7 +189,7 @@ class StorageVersionMigrator(Controller):
         await self.writes.patch(CUSTOM_RESOURCE_DEFINITION, definition, patch, subresource="status")
 
     def _with(self, obj: Object, condition: Object) -> Object:
-        status: Object = deepcopy(obj.get("status") or {})
+        status: Object = deepcopy(status_of(obj))
         status["conditions"] = status.get("conditions") or []
         set_condition(status["conditions"], condition, timestamp(self.clock.now()))
         return status

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, TypeVar
 
 from kajitori.api.errors import NotFound, Timeout
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, namespace_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, namespace_of, status_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache, Informer
 from kajitori.client.interface import Client, Disconnected, PatchType, WatchEventType
@@ -105,7 +105,7 @@ class Writes:
 
     async def update_status(self, resource: Resource, obj: Object, status: Object) -> Object:
         """Write `status` if it differs from that of `obj`. Returns the newest object."""
-        if (obj.get("status") or {}) == status:
+        if status_of(obj) == status:
             return obj
         return await self.update(resource, {**obj, "status": status}, subresource="status")
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 import orjson
 
 from kajitori.api.errors import BadRequest, Forbidden, NotFound, StatusError
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.client.interface import Disconnected
 from kajitori.client.servers import has_expired
 from kajitori.dashboard.cluster import Cluster
@@ -31,7 +31,7 @@ async def identity(cluster: Cluster) -> Object:
     with suppress(Forbidden, NotFound):
         body = orjson.dumps({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"})
         found = await cluster.json("/apis/authentication.k8s.io/v1/selfsubjectreviews", method="POST", body=body)
-        user = (found.get("status") or {}).get("userInfo", {}).get("username", "")
+        user = status_of(found).get("userInfo", {}).get("username", "")
     with suppress(Forbidden, NotFound):
         is_cluster_wide = await is_allowed(cluster, {"verb": "list", "resource": "pods"})
     return {"user": user, "clusterWide": is_cluster_wide}

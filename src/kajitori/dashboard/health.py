@@ -3,7 +3,7 @@
 from typing import Literal
 
 from kajitori.api.columns.pods import pod_status
-from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
+from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, status_of
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.resource import Resource
 from kajitori.why.facts.status import is_healthy, state_of
@@ -45,7 +45,7 @@ def _health(obj: Object) -> Health:
     for name in ("Ready", "Available", "Established", "Programmed", "Accepted"):
         if condition := condition_of(obj, name):
             return "ok" if condition["status"] == "True" else "bad"
-    return _PHASES.get((obj.get("status") or {}).get("phase", ""), "")
+    return _PHASES.get(status_of(obj).get("phase", ""), "")
 
 
 def _pod(pod: Object) -> Health:

@@ -7,7 +7,7 @@ import orjson
 from kajitori.api.columns.pods import pod_status
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.objects.pod_references import targets_of_pod
 from kajitori.api.objects.pods import node_name
 from kajitori.dashboard.cluster import Cluster
@@ -120,6 +120,6 @@ def _cells(obj: Object) -> list[str]:
     if kind == ("v1", "Pod"):
         return list(filter(None, (pod_status(obj), node_name(obj))))
     if kind in _WITH_REPLICAS:
-        ready = f"{(obj.get('status') or {}).get('readyReplicas', 0)}/{obj['spec'].get('replicas', 1)}"
+        ready = f"{status_of(obj).get('readyReplicas', 0)}/{obj['spec'].get('replicas', 1)}"
         return [ready, *(container.get("image", "") for container in obj["spec"]["template"]["spec"]["containers"])]
     return []

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from typing import NamedTuple
 
 from kajitori.api.errors import StatusError
-from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.api.meta import Object, name_of, status_of, uid_of
 from kajitori.client.interface import Disconnected
 from kajitori.dashboard.cluster import Cluster, problem_of
 from kajitori.dashboard.feed import Feed
@@ -84,7 +84,7 @@ class LogFeed(Feed):
     def _runs(self, pod: Object) -> Iterator[tuple[Run, bool]]:
         """The runs that have a log, and whether each still runs."""
         for field in _STATUSES:
-            for status in (pod.get("status") or {}).get(field) or ():
+            for status in status_of(pod).get(field) or ():
                 state, has_ended_before = status.get("state") or {}, "terminated" in (status.get("lastState") or {})
                 has_log = has_ended_before or (not self._previous and ("running" in state or "terminated" in state))
                 if has_log and self._container in ("", status["name"]):

@@ -11,7 +11,7 @@ from itertools import accumulate
 
 from kajitori.api.errors import Forbidden, NotFound
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.api.meta import Object, name_of, status_of, uid_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
@@ -98,7 +98,7 @@ def _lost_until(gaps: list[Object], revision: int | None) -> float:
 
 def _running(pod: Object) -> Iterator[tuple[Object, str]]:
     """The running containers, each with its start time."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     states = {each["name"]: each.get("state") or {} for field in _STATUSES for each in status.get(field) or ()}
     for container in containers_of(pod["spec"]):
         if started := (states.get(container["name"], {}).get("running") or {}).get("startedAt"):

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterable, Iterator
 
 from kajitori.api.kinds.core import NODE, POD
-from kajitori.api.meta import Object, is_deleting, name_of, namespace_of
+from kajitori.api.meta import Object, is_deleting, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.client.interface import Client
 from kajitori.cluster.credentials.administrator import ask
@@ -35,7 +35,7 @@ def pods_with_old_image(pods: Iterable[Object], image: str, new_ids: Collection[
     """The pods with a running container that was started from another image with this name."""
 
     def is_old(pod: Object) -> bool:
-        status, names = pod.get("status") or {}, set(_containers(pod, image))
+        status, names = status_of(pod), set(_containers(pod, image))
         return any(
             each["name"] in names
             and "running" in (each.get("state") or {})
@@ -50,7 +50,7 @@ def nodes_having(nodes: Iterable[Object], image: str) -> list[str]:
     return [
         name_of(node)
         for node in nodes
-        if any(image in (each.get("names") or ()) for each in (node.get("status") or {}).get("images") or ())
+        if any(image in (each.get("names") or ()) for each in status_of(node).get("images") or ())
     ]
 
 

@@ -11,7 +11,7 @@ from functools import partial
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE, POD, SERVICE
-from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import SOURCE, as_from_api, is_terminal
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.cache import Cache
@@ -352,7 +352,7 @@ class Kubelet:
 
     def _is_new(self, pod: Object) -> bool:
         """Whether no node agent has seen the pod yet. A pod seen before is taken on again without a check."""
-        return not is_deleting(pod) and not (pod.get("status") or {}).get("startTime")
+        return not is_deleting(pod) and not status_of(pod).get("startTime")
 
     async def _readmit(self, worker: PodWorker, pod: Object) -> None:
         """Check the pod against the stored Node: the watch of the Node may be behind that of the pods, and lack a label
@@ -401,7 +401,7 @@ class Kubelet:
     def _rejection_beside(self, pod: Object, others: Sequence[Object], node: Object | None) -> tuple[str, str] | None:
         assert self._context is not None
         # Others may have added resources to the Node; for those that this agent measures, its own values count.
-        reported = ((node or {}).get("status") or {}).get("allocatable") or {}
+        reported = status_of(node or {}).get("allocatable") or {}
         return rejection(pod, others, {**reported, **self._context.allocatable}, node, self._abilities)
 
     def _admitted_pods(self) -> Iterator[Object]:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_address
 from typing import Literal
 
-from kajitori.api.meta import Object, condition_is, condition_of, labels_of, name_of
+from kajitori.api.meta import Object, condition_is, condition_of, labels_of, name_of, spec_of, status_of
 from kajitori.api.objects.machines import OF_FIRST_MACHINE, SIMULATED, internal_ips, machine_addresses
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
@@ -168,7 +168,7 @@ def build_survey(
 def _describe(node: Object, member_of: Mapping[str, Member]) -> Machine:
     """Whether it is a server does not depend on its facts, which a worker could forge: a node cannot set the label."""
     name, facts = name_of(node), facts_of(node)
-    info = (node.get("status") or {}).get("nodeInfo") or {}
+    info = status_of(node).get("nodeInfo") or {}
     is_server = LABEL_ROLE_CONTROL_PLANE in labels_of(node) or name in member_of
     return Machine(
         name=name,
@@ -205,7 +205,7 @@ def _with_further_nodes(machines: Sequence[Machine]) -> Iterator[Machine]:
 
 def _with_heartbeat(machine: Machine, lease: Object | None, now_s: float) -> Machine:
     """A node writes its own time into its Lease, so the Lease also shows its clock."""
-    heartbeat = ((lease or {}).get("spec") or {}).get("renewTime")
+    heartbeat = spec_of(lease or {}).get("renewTime")
     if lease is None or not heartbeat:
         return replace(machine, silence="it has sent no heartbeat")
     ahead_s = parse_timestamp(heartbeat) - now_s

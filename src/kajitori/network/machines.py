@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from ipaddress import ip_address, ip_network
 
-from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.meta import Object, labels_of, name_of, spec_of
 from kajitori.api.objects.machines import SIMULATED, internal_ips, machine_addresses
 from kajitori.network.family import FAMILIES, IPV4, IPFamily, is_within
 from kajitori.network.layout import ClusterNetwork
@@ -13,7 +13,7 @@ from kajitori.network.layout import ClusterNetwork
 
 def pod_cidr_of(node: Object, family: IPFamily = IPV4) -> str:
     """The range of a node's pods; "" while it has none."""
-    spec = node.get("spec") or {}
+    spec = spec_of(node)
     cidrs = spec.get("podCIDRs") or [spec.get("podCIDR") or ""]
     return next((cidr for cidr in cidrs if cidr and family.has(cidr)), "")
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, MutableMapping
 
 from kajitori.api.kinds import core, policy, storage
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, status_of, uid_of
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.kit.backoff import Backoff
@@ -204,7 +204,7 @@ class SchedulerState:
 
 
 def _nominated_node(pod: Object) -> str:
-    return (pod.get("status") or {}).get("nominatedNodeName") or ""
+    return status_of(pod).get("nominatedNodeName") or ""
 
 
 def _counts_differently(pod: Object, old: Object) -> bool:
@@ -219,7 +219,7 @@ def _counts_differently(pod: Object, old: Object) -> bool:
 
 def _resources(pod: Object) -> list[object]:
     """The resources that a pod's status reports: they differ from the requested ones during a resize."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     statuses = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
     found: list[object] = [(each.get("resources"), each.get("allocatedResources")) for each in statuses]
     infeasible = [c.get("reason") for c in status.get("conditions") or () if c.get("type") == "PodResizePending"]
@@ -228,9 +228,9 @@ def _resources(pod: Object) -> list[object]:
 
 def _scheduling_fields(node: Object) -> tuple[object, ...]:
     """The fields that filters read. Most updates of a node are heartbeats and change none of them."""
-    status = node.get("status") or {}
+    status = status_of(node)
     return node.get("spec"), labels_of(node), status.get("allocatable"), status.get("declaredFeatures")
 
 
 def _images(node: Object) -> object:
-    return (node.get("status") or {}).get("images")
+    return status_of(node).get("images")

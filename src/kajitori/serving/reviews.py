@@ -12,7 +12,7 @@ from typing import Any, Generic, TypeVar
 
 from kajitori.api.kinds.authentication import TOKEN_REVIEW
 from kajitori.api.kinds.authorization import SUBJECT_ACCESS_REVIEW
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
 from kajitori.kit.cache import BoundedCache
@@ -99,7 +99,7 @@ class Reviews:
 
     async def _reviewed(self, resource: Resource, spec: Object) -> Object:
         review = {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": {}, "spec": spec}
-        return (await self._client.create(resource, review)).get("status") or {}
+        return status_of(await self._client.create(resource, review))
 
 
 def _caller(user: Object) -> Caller:

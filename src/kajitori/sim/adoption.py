@@ -4,7 +4,7 @@ Pure."""
 from collections.abc import Iterator, Mapping
 from ipaddress import IPv4Address
 
-from kajitori.api.meta import Object, annotations_of, labels_of, name_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, status_of
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.machines import MACHINE_IP, SIMULATED
 from kajitori.sim.groups import NodeShape
@@ -32,7 +32,7 @@ def metadata_patch(node: Object) -> Object:
 def missing_status(node: Object, number: int) -> Object:
     """A merge patch with what a kubelet would report besides conditions. The node keeps its capacity and versions, but
     not its addresses: a template may have those of a real machine."""
-    status = node.get("status") or {}
+    status = status_of(node)
     usual = node_status(number, 0.0, shape=NodeShape(name_of(node)))
     fields = [] if status.get("addresses") == usual["addresses"] else ["addresses"]
     if not (status.get("nodeInfo") or {}).get("kubeletVersion"):

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import orjson
 
-from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference
+from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference, status_of
 from kajitori.api.objects.components import KUBELET_STOPPED
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.machines import SIMULATED, SIMULATED_FAILURE
@@ -112,7 +112,7 @@ def changed_conditions(node: Object, now_s: float) -> list[Object]:
 def changed_allocatable(node: Object, before: Mapping[str, str]) -> dict[str, str | None]:
     """A merge patch that makes the capacity allocatable, as a kubelet does for extended resources. `before` is the
     capacity that was seen last; an allocatable amount that differs from it was set by a user, and stays."""
-    status = node.get("status") or {}
+    status = status_of(node)
     capacity, allocatable = status.get("capacity") or {}, status.get("allocatable") or {}
     return {
         name: capacity.get(name)

@@ -6,7 +6,7 @@ The next status follows from the present one, so that another process can take o
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, condition_of, is_deleting
+from kajitori.api.meta import Object, condition_of, is_deleting, status_of
 from kajitori.api.objects.pod_phase import next_phase
 from kajitori.api.objects.pods import TERMINAL, ContainerKind, is_sidecar, is_terminal
 from kajitori.api.objects.resource_claims import FAILED_PREPARE
@@ -54,7 +54,7 @@ class Next(NamedTuple):
 def next_status(pod: Object, around: PodInputs, now_s: float) -> Next:
     if is_terminal(pod):
         return Next({})
-    old = pod.get("status") or {}
+    old = status_of(pod)
     turn = Turn(pod, around.behaviour, around.missing, now_s, resizes=around.resize_rejection is None)
     inits, mains, extras = groups = [_containers(turn, field) for field in _LISTS]
     began_s = parse_timestamp(old["startTime"]) if old.get("startTime") else now_s
@@ -99,7 +99,7 @@ def next_status(pod: Object, around: PodInputs, now_s: float) -> Next:
 def _containers(turn: Turn, field: str) -> list[Container]:
     if not (specs := turn.pod["spec"].get(field)):
         return []
-    reported = {each["name"]: each for each in (turn.pod.get("status") or {}).get(_LISTS[field]) or ()}
+    reported = {each["name"]: each for each in status_of(turn.pod).get(_LISTS[field]) or ()}
     return [Container(turn, spec, _kind(field, spec), reported.get(spec["name"])) for spec in specs]
 
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 import orjson
 
-from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, uid_of
+from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, status_of, uid_of
 from kajitori.api.objects.pods import TERMINAL, containers_of
 
 HELD = "kajitori.dev/simulated-held"
@@ -28,7 +28,7 @@ def is_held(pod: Object) -> bool:
 
 def is_settled(pod: Object) -> bool:
     """Whether a pod without a rule needs no work. This is asked for every change of every pod, so it is cheap."""
-    metadata, status = pod["metadata"], pod.get("status") or {}
+    metadata, status = pod["metadata"], status_of(pod)
     phase = status.get("phase")
     if is_deleting(pod):
         return phase in TERMINAL and not metadata.get("deletionGracePeriodSeconds")

@@ -2,13 +2,13 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.meta import Object, uid_of
+from kajitori.api.meta import Object, status_of, uid_of
 from kajitori.api.objects.pods import amounts, is_terminal, pod_requests
 
 
 def allocated(pod: Object) -> Object:
     """The pod with the requests that its node has granted, instead of those that it asks for."""
-    spec, status = dict(pod["spec"]), pod.get("status") or {}
+    spec, status = dict(pod["spec"]), status_of(pod)
     for field, reported in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
         granted = {each["name"]: each["resources"] for each in status.get(reported) or () if "resources" in each}
         spec[field] = [

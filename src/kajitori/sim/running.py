@@ -16,6 +16,7 @@ from kajitori.api.meta import (
     key_of,
     name_of,
     namespace_of,
+    status_of,
     uid_of,
 )
 from kajitori.api.objects.pods import TERMINAL, is_ready, is_terminal, node_name, phase
@@ -130,14 +131,14 @@ class SimulatedPods:
         behaviour = behaviour_of(pod, self._rules)
         if not behaviour.runs_s or annotated_run_time_s(pod) is None:
             return behaviour
-        if not (pod.get("status") or {}).get("startTime"):
+        if not status_of(pod).get("startTime"):
             self._fractions_s[uid_of(pod)] = self._clock.now() % 1
         return replace(behaviour, runs_s=behaviour.runs_s + self._fractions_s.get(uid_of(pod), 0.0))
 
     def _announce_stop(self, pod: Object) -> None:
         if self._record is None or self._is_down(pod):
             return
-        for each in (pod.get("status") or {}).get("containerStatuses") or ():
+        for each in status_of(pod).get("containerStatuses") or ():
             if "running" in (each.get("state") or ()):
                 event = Event(
                     NORMAL, "Killing", f"Stopping container {each['name']}", f"spec.containers{{{each['name']}}}"
@@ -234,7 +235,7 @@ class SimulatedPods:
             return None
 
     def _resize_rejection(self, pod: Object) -> tuple[str, str] | None:
-        status = pod.get("status") or {}
+        status = status_of(pod)
         node = self._nodes.get(ObjectKey("", node_name(pod))) if status.get("startTime") else None
         is_changed = status.get("observedGeneration") != pod["metadata"].get("generation")
         if node is None or not (is_changed or condition_is(pod, RESIZE_PENDING)):

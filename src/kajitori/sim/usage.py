@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD, SERVICE
-from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, name_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, name_of, status_of, uid_of
 from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.pods import amounts
 from kajitori.apiserver.requests.interfaces import Objects
@@ -52,7 +52,7 @@ class ClusterDemand:
             self.model.put_load(key, load)
 
     def _on_node(self, change: str, node: Object) -> None:
-        cores = amounts((node.get("status") or {}).get("allocatable")).get("cpu", 0) / 1000
+        cores = amounts(status_of(node).get("allocatable")).get("cpu", 0) / 1000
         if change == _DELETED:
             self.model.remove_node(name_of(node))
         else:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME
 from kajitori.api.kinds.storage import CSI_DRIVER, CSI_NODE, VOLUME_ATTACHMENT
-from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of, spec_of, status_of, uid_of
 from kajitori.api.objects import csi
 from kajitori.api.objects.pod_claims import claims_of, used_volumes
 from kajitori.api.objects.pods import is_terminal, node_name
@@ -74,7 +74,7 @@ class SimulatedVolumes:
                     yield found.unique_name
 
     def _changed(self, _kind: WatchEventType, obj: Object, _old: Object | None) -> None:
-        name = (obj.get("spec") or {}).get("nodeName") or name_of(obj)
+        name = spec_of(obj).get("nodeName") or name_of(obj)
         has_volumes = self._attachments.by_index(BY_NODE, name) or csi.names_in_use(obj)
         if has_volumes and name in self._names:
             self._tasks.add(name)
@@ -97,6 +97,6 @@ class SimulatedVolumes:
 
 def _claim_of(volume: Object) -> list[str]:
     reference = volume["spec"].get("claimRef")
-    if "csi" not in volume["spec"] or not reference or (volume.get("status") or {}).get("phase") == "Released":
+    if "csi" not in volume["spec"] or not reference or status_of(volume).get("phase") == "Released":
         return []
     return [f"{reference.get('namespace')}/{reference.get('name')}"]

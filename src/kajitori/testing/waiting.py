@@ -4,6 +4,8 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from kajitori.api.meta import status_of
+
 Condition = str | Callable[[Mapping[str, Any]], object]
 """The type of a condition that is to be True, `TYPE=STATUS`, `deleted`, or a function of the object."""
 
@@ -25,7 +27,7 @@ def holds(condition: Condition, found: Mapping[str, Any] | None) -> object:
 
 def _named(condition: str, found: Mapping[str, Any]) -> Mapping[str, Any] | None:
     name = condition.partition("=")[0].lower()
-    conditions = (found.get("status") or {}).get("conditions") or ()
+    conditions = status_of(found).get("conditions") or ()
     return next((each for each in conditions if str(each.get("type")).lower() == name), None)
 
 
@@ -37,7 +39,7 @@ def _stale(entry: Mapping[str, Any], found: Mapping[str, Any]) -> bool:
 def state_of(condition: Condition, found: Mapping[str, Any] | None) -> str:
     if found is None:
         return "it does not exist"
-    status, metadata = f"its status is {json.dumps(found.get('status') or {})}", found["metadata"]
+    status, metadata = f"its status is {json.dumps(status_of(found))}", found["metadata"]
     if metadata.get("deletionTimestamp"):
         return f"it is being deleted and waits for its finalizers {metadata.get('finalizers') or []}; {status}"
     if isinstance(condition, str) and (entry := _named(condition, found)) is not None and _stale(entry, found):

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable
 
 from kajitori.api.errors import Forbidden, StatusError
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.quota_usage import falls_under, usage_of
 from kajitori.api.values import quantity
 from kajitori.why.explanation import Category, Cause
@@ -67,7 +67,7 @@ class QuotaBudget:
             if name in usage
         ]
         for quota, name, hard in limits:
-            used = ((quota.get("status") or {}).get("used") or {}).get(name, "0")
+            used = (status_of(quota).get("used") or {}).get(name, "0")
             left = (
                 quantity.parse(hard).nanos - quantity.parse(used).nanos - self._charged.get((name_of(quota), name), 0)
             )

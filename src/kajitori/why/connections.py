@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, key_of, labels_of, namespace_of
+from kajitori.api.meta import Object, key_of, labels_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of, is_terminal, node_name, phase
 from kajitori.client.interface import Client
 from kajitori.network.family import family_of
@@ -125,7 +125,7 @@ def _number(pod: Object, port: str, protocol: str) -> int:
 
 
 def _ips(pod: Object) -> list[str]:
-    return [] if is_terminal(pod) else [each["ip"] for each in (pod.get("status") or {}).get("podIPs") or ()]
+    return [] if is_terminal(pod) else [each["ip"] for each in status_of(pod).get("podIPs") or ()]
 
 
 def _with_address(pod: Object, ip: str) -> Hop:

@@ -9,7 +9,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from kajitori.api.errors import InternalError, NotFound
 from kajitori.api.kinds import apiextensions, core
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of, value_at
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, spec_of, value_at
 from kajitori.api.registry import BUILTIN
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
@@ -187,7 +187,7 @@ class _LogWire:
 
 def _find_kinds(dump: Dump) -> dict[GroupKind, Resource]:
     kinds = {(each.group, each.kind): each for each in reversed(BUILTIN)}
-    specs = (e.get("spec") or {} for e in dump.objects if is_a(e, apiextensions.CUSTOM_RESOURCE_DEFINITION))
+    specs = (spec_of(e) for e in dump.objects if is_a(e, apiextensions.CUSTOM_RESOURCE_DEFINITION))
     names = {(each.get("group"), each["names"].get("kind")): each["names"] for each in specs if each.get("names")}
     for obj in dump.objects:
         if (ref := Ref.of(obj))[:2] not in kinds:

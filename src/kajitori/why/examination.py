@@ -6,7 +6,17 @@ from contextlib import suppress
 from dataclasses import replace
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_is, controller_of, is_deleting, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    condition_is,
+    controller_of,
+    is_deleting,
+    labels_of,
+    name_of,
+    namespace_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
@@ -15,7 +25,7 @@ from kajitori.why.explanation import STATES, Cause, Explanation, Ref
 from kajitori.why.facts.claims import claim_names
 from kajitori.why.facts.containers import containers, has_restarted, mark_node_restarts
 from kajitori.why.facts.scheduling import decision_of, is_unscheduled, rejection_of
-from kajitori.why.facts.status import is_healthy, status_of, summary_of
+from kajitori.why.facts.status import is_healthy, summary_of
 from kajitori.why.kinds import has_pod_spec, is_a, workload_kind
 from kajitori.why.related import can_do_without, dependencies
 from kajitori.why.view import Unreadable, View

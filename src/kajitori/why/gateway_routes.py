@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, namespace_of, status_of
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.gateway.hosts import common_hosts, covers, specificity
 from kajitori.network.gateway.listeners import admits
@@ -120,7 +120,7 @@ async def through_gateways(reader: Reader, request: HttpRequest, namespace: str)
 
 
 def _addresses(gateway: Object) -> list[Object]:
-    return (gateway.get("status") or {}).get("addresses") or []
+    return status_of(gateway).get("addresses") or []
 
 
 def _parent(listener_set: Object) -> ObjectKey:
@@ -136,7 +136,7 @@ def _problem(holder: Object, kind: str) -> str:
 
 def _gateway_hop(gateway: Object, at: Listening) -> Hop:
     name, key = at.listener["name"], key_of(gateway)
-    statuses = [each for each in (at.owner.get("status") or {}).get("listeners") or () if each["name"] == name]
+    statuses = [each for each in status_of(at.owner).get("listeners") or () if each["name"] == name]
     problems = [_problem({"status": each}, "Programmed") for each in statuses] + [_problem(gateway, "Programmed")]
     if problem := next(filter(None, problems), ""):
         fix = f"see `kubectl describe gateway {key.name} -n {key.namespace}`"
@@ -194,6 +194,6 @@ async def _route_hops(reader: Reader, route: Object, number: int, backends: list
 
 def _rejections(route: Object) -> Iterator[str]:
     """The reason, if every parent has rejected the route."""
-    problems = [_problem({"status": each}, "Accepted") for each in (route.get("status") or {}).get("parents") or ()]
+    problems = [_problem({"status": each}, "Accepted") for each in status_of(route).get("parents") or ()]
     if problems and all(problems):
         yield problems[0]

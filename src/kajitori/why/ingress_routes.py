@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, annotations_of, key_of, name_of
+from kajitori.api.meta import Object, annotations_of, key_of, name_of, spec_of, status_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX, class_names, class_of
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.envoy.resources.routes import match_of
@@ -68,7 +68,7 @@ async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Seque
     rule, other = max(found, key=lambda each: (bool(each[0].host), each[1] is None, each[1] in known))
     ingress = next(each for each in ingresses if key_of(each) == rule.owner)
     await _note_warnings(reader, ingress)
-    has_address = bool(((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress"))
+    has_address = bool((status_of(ingress).get("loadBalancer") or {}).get("ingress"))
     if other is not None and classes is not None and other not in known and not has_address:
         problem = f"its class {other} does not exist" if other else "it has no class"
         fix = f"set spec.ingressClassName to one of: {', '.join(sorted(known))}" if known else "install a controller"
@@ -117,7 +117,7 @@ def _find_undecided(request: HttpRequest, foreign: Sequence[Object], matches: Se
             each["pathType"] == "ImplementationSpecific" and each.get("path") != request.path for each in paths
         )
         has_action = any(rule.backend and rule.backend.port == "use-annotation" for rule in own)
-        is_served = ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress")
+        is_served = (status_of(ingress).get("loadBalancer") or {}).get("ingress")
         if is_served and (has_action or (is_open and (own or not matches))):
             return ingress
     return None
@@ -126,7 +126,7 @@ def _find_undecided(request: HttpRequest, foreign: Sequence[Object], matches: Se
 async def _certificate_hops(reader: Reader, request: HttpRequest, ingress: Object) -> list[Hop]:
     """None if the Secret of an HTTPS request exists."""
     namespace, wanted = key_of(ingress).namespace, {request.host, f"*.{request.host.partition('.')[2]}"}
-    entries = (ingress.get("spec") or {}).get("tls") or () if request.scheme == "https" else ()
+    entries = spec_of(ingress).get("tls") or () if request.scheme == "https" else ()
     names = [each.get("secretName") for each in entries if wanted & set(each.get("hosts") or wanted)]
     for name in filter(None, names[:1]):
         try:

@@ -5,7 +5,17 @@ from contextlib import suppress
 
 from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import apps, autoscaling, batch, core, discovery, networking, policy, rbac
-from kajitori.api.meta import Object, condition_is, controller_of, is_deleting, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    condition_is,
+    controller_of,
+    is_deleting,
+    labels_of,
+    name_of,
+    namespace_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects.pods import is_active
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.well_known import LABEL_SERVICE_NAME
@@ -21,7 +31,7 @@ from kajitori.why.facts.operators import operators_of
 from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, is_bound, role_of, visible_bindings
 from kajitori.why.facts.servers import find_servers
 from kajitori.why.facts.services import FRONTS, ROUTES, backends_of, likeness, pods_of, selector_of, selects
-from kajitori.why.facts.status import is_healthy, last_written, state_since, status_of
+from kajitori.why.facts.status import is_healthy, last_written, state_since
 from kajitori.why.kinds import WORKLOADS, is_a, is_custom, workload_kind
 from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View, selected

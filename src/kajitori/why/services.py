@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, discovery, networking
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, spec_of, status_of
 from kajitori.api.objects.pods import containers_of, is_ready, is_terminal, phase
 from kajitori.api.selectors.fields import FieldRequirement
 from kajitori.api.well_known import LABEL_SERVICE_NAME
@@ -47,7 +47,7 @@ async def service_hops(reader: Reader, backend: Backend, client: str) -> list[Ho
             if services[unread.key] is None:
                 return [Hop("Service", *unread.key, "unknown", "Forbidden", "you may not get it")]
     if isinstance(upstream, str):
-        ports = [str(each["port"]) for each in ((services[key] or {}).get("spec") or {}).get("ports") or ()]
+        ports = [str(each["port"]) for each in spec_of(services[key] or {}).get("ports") or ()]
         if services[key] is None:
             return [Hop("Service", *key, "broken", "NoService", "it does not exist", await _fix_absence(reader, key))]
         return [Hop("Service", *key, "broken", "NoPort", upstream, f"use one of: {', '.join(ports)}" if ports else "")]
@@ -97,7 +97,7 @@ async def _endpoint_hops(
 
 
 def _ips(pod: Object) -> list[str]:
-    return [each["ip"] for each in (pod.get("status") or {}).get("podIPs") or ()]
+    return [each["ip"] for each in status_of(pod).get("podIPs") or ()]
 
 
 def _ports(pod: Object) -> list[Object]:

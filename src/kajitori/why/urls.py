@@ -5,13 +5,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, key_of
+from kajitori.api.meta import Object, key_of, spec_of, status_of
 from kajitori.api.services import load_balancer_addresses
 from kajitori.client.interface import Client
 from kajitori.network.envoy.resources.clusters import Backend, service_named
 from kajitori.why.chain import Chain, Hop
 from kajitori.why.connections import defer_to_plugins
-from kajitori.why.facts.status import status_of
 from kajitori.why.gateway_routes import through_gateways
 from kajitori.why.http_request import HttpRequest
 from kajitori.why.ingress_routes import Entrance, through_ingress
@@ -96,7 +95,7 @@ async def service_at(view: View, request: HttpRequest, own: str, *, has_route: b
 
 def _paths(request: HttpRequest, ingresses: Sequence[Object]) -> list[str]:
     """The paths that Ingresses have for the request's host."""
-    rules = (rule for ingress in ingresses for rule in (ingress.get("spec") or {}).get("rules") or ())
+    rules = (rule for ingress in ingresses for rule in spec_of(ingress).get("rules") or ())
     own = (rule for rule in rules if rule.get("host") == request.host)
     paths = (path for rule in own for path in (rule.get("http") or {}).get("paths") or ())
     return sorted({(e.get("path") or "/") + (" (Exact)" if e.get("pathType") == "Exact" else "") for e in paths})

@@ -1,7 +1,7 @@
 """Table columns of nodes, namespaces, configuration, events, RBAC and scheduling."""
 
 from kajitori.api.columns.cells import AGE, NAME, NONE, UNKNOWN, at, column, joined
-from kajitori.api.meta import Object, condition_of, is_deleting
+from kajitori.api.meta import Object, condition_of, is_deleting, labels_of
 from kajitori.api.resource import Column
 from kajitori.api.values.durations import human_duration, time_since
 from kajitori.api.well_known import LABEL_ROLE, LABEL_ROLE_PREFIX
@@ -17,7 +17,7 @@ def _node_status(node: Object) -> str:
 def node_roles(node: Object) -> list[str]:
     """The roles that a node's labels give it."""
     found = set()
-    for key, value in (node["metadata"].get("labels") or {}).items():
+    for key, value in labels_of(node).items():
         role = key.removeprefix(LABEL_ROLE_PREFIX) if key.startswith(LABEL_ROLE_PREFIX) else ""
         if key == LABEL_ROLE:
             role = value

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from kajitori.api.columns.cells import AGE, NAME, UNSET, at, column, joined
-from kajitori.api.meta import Object, is_deleting
+from kajitori.api.meta import Object, annotations_of, is_deleting
 from kajitori.api.objects.default_classes import OF_STORAGE, is_default
 from kajitori.api.resource import Column
 from kajitori.api.well_known import ANNOTATION_STORAGE_CLASS
@@ -25,7 +25,7 @@ def _phase(obj: Object) -> str:
 
 
 def _storage_class_of(obj: Object) -> str:
-    annotated = (obj["metadata"].get("annotations") or {}).get(ANNOTATION_STORAGE_CLASS)
+    annotated = annotations_of(obj).get(ANNOTATION_STORAGE_CLASS)
     return str(annotated if annotated is not None else at(obj, "spec.storageClassName", ""))
 
 

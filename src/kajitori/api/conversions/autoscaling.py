@@ -9,7 +9,7 @@ from typing import Any
 
 import orjson
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 
 _PREFIX = "autoscaling.alpha.kubernetes.io/"
 _METRICS, _CURRENT_METRICS, _CONDITIONS, _BEHAVIOR = (
@@ -45,7 +45,7 @@ _SELECTOR_NAMES = {"External": "metricSelector"}
 def from_v2(autoscaler: Object) -> Object:
     converted = {**autoscaler, "apiVersion": "autoscaling/v1", "metadata": {**autoscaler["metadata"]}}
     annotations = dict(converted["metadata"].get("annotations") or {})
-    spec = dict(autoscaler.get("spec") or {})
+    spec = dict(spec_of(autoscaler))
     metrics = list(spec.pop("metrics", None) or ())
     cpu = next((m for m in metrics if _is_cpu_utilization(m)), None)
     if cpu is not None:
@@ -56,7 +56,7 @@ def from_v2(autoscaler: Object) -> Object:
     if (behavior := spec.pop("behavior", None)) is not None:
         annotations[_BEHAVIOR] = _dump(_renamed(behavior, _capitalised))
     converted["spec"] = spec
-    status = dict(autoscaler.get("status") or {})
+    status = dict(status_of(autoscaler))
     if current := status.pop("currentMetrics", None):
         annotations[_CURRENT_METRICS] = _dump([_flat(m, "current", _CURRENTS) for m in current])
         used = next((m for m in current if (m.get("resource") or {}).get("name") == "cpu"), None)
@@ -74,7 +74,7 @@ def from_v2(autoscaler: Object) -> Object:
 def to_v2(autoscaler: Object) -> Object:
     converted = {**autoscaler, "apiVersion": "autoscaling/v2", "metadata": {**autoscaler["metadata"]}}
     annotations = dict(converted["metadata"].get("annotations") or {})
-    spec = dict(autoscaler.get("spec") or {})
+    spec = dict(spec_of(autoscaler))
     metrics: list[Object] = []
     percentage = spec.pop("targetCPUUtilizationPercentage", None)
     if percentage is not None:
@@ -87,7 +87,7 @@ def to_v2(autoscaler: Object) -> Object:
     if behavior and isinstance(behavior, dict):
         spec["behavior"] = _renamed(behavior, _uncapitalised)
     converted["spec"] = spec
-    status = dict(autoscaler.get("status") or {})
+    status = dict(status_of(autoscaler))
     utilization = status.pop("currentCPUUtilizationPercentage", None)
     current = [_nested(m, "current", _CURRENTS) for m in objects_in(annotations.pop(_CURRENT_METRICS, None))]
     if utilization is not None and not any((m.get("resource") or {}).get("name") == "cpu" for m in current):

@@ -4,7 +4,7 @@ import base64
 
 from kajitori.api.defaults.filling import each, fill, fill_zero, null_if_empty, part, round_amounts
 from kajitori.api.defaults.status import keep_status
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 from kajitori.api.well_known import LABEL_NAMESPACE_NAME
 
 RBAC_GROUP = "rbac.authorization.k8s.io"
@@ -43,12 +43,12 @@ def prepare_namespace(namespace: Object) -> None:
 
 def prepare_namespace_update(new: Object, old: Object) -> None:
     """Keeps the finalizers: only the `finalize` subresource of a namespace can change them."""
-    new["status"] = old.get("status") or {}
-    part(new, "spec")["finalizers"] = (old.get("spec") or {}).get("finalizers") or []
+    new["status"] = status_of(old)
+    part(new, "spec")["finalizers"] = spec_of(old).get("finalizers") or []
 
 
 def begin_namespace_deletion(namespace: Object, now: str) -> None:
-    namespace["status"] = {**(namespace.get("status") or {}), "phase": "Terminating"}
+    namespace["status"] = {**status_of(namespace), "phase": "Terminating"}
 
 
 def _settle_pod_blocks(spec: Object) -> None:
@@ -139,7 +139,7 @@ def default_resource_claim(claim: Object) -> None:
 def prepare_resource_slice(resource_slice: Object) -> None:
     """Dates the taints that have no time: they were added when the slice was created."""
     created = resource_slice["metadata"].get("creationTimestamp")
-    for device in each(resource_slice.get("spec") or {}, "devices"):
+    for device in each(spec_of(resource_slice), "devices"):
         for taint in each(device, "taints"):
             fill(taint, timeAdded=created)
 

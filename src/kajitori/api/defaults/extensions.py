@@ -1,7 +1,7 @@
 """Defaults of kinds that extend or guard the API server: webhooks, policies, custom resources, flow control."""
 
 from kajitori.api.defaults.filling import each, fill, fill_zero, part
-from kajitori.api.meta import Object, set_condition
+from kajitori.api.meta import Object, set_condition, status_of
 
 _PORT = 443
 
@@ -62,7 +62,7 @@ def prepare_custom_resource_definition(definition: Object) -> None:
 
 def prepare_custom_resource_definition_update(new: Object, old: Object) -> None:
     """Keeps the status, and adds the storage version to the versions in which objects may be stored."""
-    status = dict(old.get("status") or {})
+    status = dict(status_of(old))
     stored = list(status.get("storedVersions") or ())
     for version in each(new["spec"], "versions"):
         if version.get("storage") and version.get("name") not in stored:
@@ -124,7 +124,7 @@ _PENDING = {
 def begin_definition_deletion(definition: Object, now: str) -> None:
     """Adds the finalizer and the Terminating condition. A CRD waits for its objects whatever the propagation
     policy says."""
-    metadata, status = definition["metadata"], definition.get("status") or {}
+    metadata, status = definition["metadata"], status_of(definition)
     metadata["finalizers"] = list(dict.fromkeys([*(metadata.get("finalizers") or ()), CLEANUP_FINALIZER]))
     conditions = [{**condition} for condition in status.get("conditions") or ()]
     set_condition(conditions, _PENDING, now)

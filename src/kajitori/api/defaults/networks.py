@@ -1,7 +1,7 @@
 """Defaults of services, endpoints, ingresses and network policies."""
 
 from kajitori.api.defaults.filling import each, fill, fill_zero, null_if_empty, part
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 
 AFFINITY_TIMEOUT_S = 3 * 60 * 60
 
@@ -25,7 +25,7 @@ def default_service(service: Object) -> None:
         fill(spec, internalTrafficPolicy="Cluster")
     if kind == "LoadBalancer":
         fill(spec, allocateLoadBalancerNodePorts=True)
-        for point in each((service.get("status") or {}).get("loadBalancer") or {}, "ingress"):
+        for point in each(status_of(service).get("loadBalancer") or {}, "ingress"):
             if point.get("ip"):
                 fill(point, ipMode="VIP")
 

@@ -1,17 +1,17 @@
 """Merges a write to a subresource into its object, for subresources that only one kind has."""
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 
 
 def merge_finalize(new: Object, old: Object) -> Object:
     """A namespace's `finalize`: everything but the status."""
-    return {**new, "status": old.get("status") or {}}
+    return {**new, "status": status_of(old)}
 
 
 def merge_approval(new: Object, old: Object) -> Object:
     """A CertificateSigningRequest's `approval`: metadata and conditions."""
-    status = {key: value for key, value in (old.get("status") or {}).items() if key != "conditions"}
-    if conditions := (new.get("status") or {}).get("conditions"):
+    status = {key: value for key, value in status_of(old).items() if key != "conditions"}
+    if conditions := status_of(new).get("conditions"):
         status["conditions"] = [{**condition} for condition in conditions]
     return {**old, "metadata": new["metadata"], "status": status}
 
@@ -19,7 +19,7 @@ def merge_approval(new: Object, old: Object) -> Object:
 def merge_ephemeral_containers(new: Object, old: Object) -> Object:
     """A pod's `ephemeralcontainers`: those alone."""
     spec = {**old["spec"]}
-    if containers := (new.get("spec") or {}).get("ephemeralContainers"):
+    if containers := spec_of(new).get("ephemeralContainers"):
         spec["ephemeralContainers"] = containers
     else:
         spec.pop("ephemeralContainers", None)
@@ -29,7 +29,7 @@ def merge_ephemeral_containers(new: Object, old: Object) -> Object:
 def merge_resize(new: Object, old: Object) -> Object:
     """A pod's `resize`: resources of the pod, resources and resizePolicy of its containers. Validation rejects
     containers that come, go or change places."""
-    wanted, spec = new.get("spec") or {}, {**old["spec"]}
+    wanted, spec = spec_of(new), {**old["spec"]}
     for group in ("containers", "initContainers"):
         before, after = spec.get(group) or [], wanted.get(group) or []
         if len(before) != len(after):

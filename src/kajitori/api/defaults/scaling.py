@@ -3,7 +3,7 @@
 from kajitori.api.conversions.autoscaling import objects_in
 from kajitori.api.defaults.filling import fill, part
 from kajitori.api.defaults.status import keep_status
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, annotations_of
 from kajitori.upstream.features import enabled
 
 CPU_UTILIZATION_PERCENT = 80
@@ -26,7 +26,7 @@ def default_autoscaler(autoscaler: Object) -> None:
 def default_autoscaler_v1(autoscaler: Object) -> None:
     spec = part(autoscaler, "spec")
     fill(spec, minReplicas=1)
-    if not objects_in((autoscaler["metadata"].get("annotations") or {}).get(_METRICS_ANNOTATION)):
+    if not objects_in(annotations_of(autoscaler).get(_METRICS_ANNOTATION)):
         fill(spec, targetCPUUtilizationPercentage=CPU_UTILIZATION_PERCENT)
 
 

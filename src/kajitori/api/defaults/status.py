@@ -4,7 +4,7 @@ updates."""
 from collections.abc import Callable
 from copy import deepcopy
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.resource_claims import allocated_devices, allocation_of, device_identity
 
 
@@ -57,13 +57,13 @@ def date_conditions(new: Object, old: Object, now: str) -> None:
 
 
 def _conditions(request: Object) -> list[Object]:
-    return (request.get("status") or {}).get("conditions") or []
+    return status_of(request).get("conditions") or []
 
 
 def keep_quality_of_service(new: Object, old: Object, now: str) -> None:
     """Keeps fields of a pod's status that the writer left out: the quality-of-service class and the observed
     generations."""
-    status, before = new.setdefault("status", {}), old.get("status") or {}
+    status, before = new.setdefault("status", {}), status_of(old)
     for field in ("qosClass", "observedGeneration"):
         if not status.get(field) and before.get(field):
             status[field] = before[field]
@@ -92,7 +92,7 @@ def _settle_pod_ips(status: Object) -> None:
 
 def stamp_phase(new: Object, old: Object, now: str) -> None:
     """Sets the time at which the phase of a persistent volume changed."""
-    status, before = new.setdefault("status", {}), old.get("status") or {}
+    status, before = new.setdefault("status", {}), status_of(old)
     given, known = status.get("lastPhaseTransitionTime"), before.get("lastPhaseTransitionTime")
     if (status.get("phase") or "") == (before.get("phase") or ""):
         if not given and known:
@@ -103,7 +103,7 @@ def stamp_phase(new: Object, old: Object, now: str) -> None:
 
 def drop_deallocated_devices(new: Object, old: Object, now: str) -> None:
     """Removes what drivers have reported about the devices that a ResourceClaim releases."""
-    if reported := (new.get("status") or {}).get("devices"):
+    if reported := status_of(new).get("devices"):
         after, before = (set(map(device_identity, allocated_devices(allocation_of(each)))) for each in (new, old))
         released = before - after
         new["status"]["devices"] = [each for each in reported if device_identity(each) not in released]
@@ -113,5 +113,5 @@ def drop_deallocated_devices(new: Object, old: Object, now: str) -> None:
 
 def drop_node_config(new: Object, old: Object, now: str) -> None:
     """Dynamic kubelet configuration was removed."""
-    if "config" not in (old.get("status") or {}):
-        (new.get("status") or {}).pop("config", None)
+    if "config" not in status_of(old):
+        status_of(new).pop("config", None)

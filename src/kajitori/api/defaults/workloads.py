@@ -3,7 +3,7 @@
 from kajitori.api.defaults.filling import each, fill, fill_zero, null_if_empty, part
 from kajitori.api.defaults.pods import default_pod_template
 from kajitori.api.defaults.volumes import default_claim
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, annotations_of, status_of
 from kajitori.api.selectors import label_value_errors
 from kajitori.api.well_known import LABEL_JOB_CONTROLLER_UID
 from kajitori.upstream.features import enabled
@@ -79,7 +79,7 @@ def _count(annotations: Object) -> int:
 
 def prepare_daemon_set_update(new: Object, old: Object) -> None:
     """Counts the changes of the template in an annotation, which has replaced the field templateGeneration."""
-    new["status"] = old.get("status") or {}
+    new["status"] = status_of(old)
     count = _count(old["metadata"].get("annotations") or {})
     if new["spec"].get("template") != old["spec"].get("template"):
         count += 1
@@ -89,7 +89,7 @@ def prepare_daemon_set_update(new: Object, old: Object) -> None:
 def keep_template_generation(new: Object, old: Object, now: str) -> None:
     """Keeps the annotation, because it stands for a field of the spec, which a status update must not change."""
     count = _count(old["metadata"].get("annotations") or {})
-    new["metadata"]["annotations"] = {**(new["metadata"].get("annotations") or {}), TEMPLATE_GENERATION: str(count)}
+    new["metadata"]["annotations"] = {**annotations_of(new), TEMPLATE_GENERATION: str(count)}
 
 
 def default_stateful_set(stateful_set: Object) -> None:

@@ -13,7 +13,7 @@ from kajitori.api.cel.program import compile
 from kajitori.api.cel.types import Declared
 from kajitori.api.expressions.compiled import Composition
 from kajitori.api.expressions.schema_types import type_of_kind
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.resource import Resource
 
 _KINDS_MAX = 10
@@ -27,7 +27,7 @@ class KindLookup(Protocol):
 
 def expression_warnings(policy: Object, kinds: KindLookup) -> list[Object]:
     """The ExpressionWarnings for the policy's status."""
-    spec = policy.get("spec") or {}
+    spec = spec_of(policy)
     checker = _Checker(spec, kinds)
     found = []
     for index, validation in enumerate(spec.get("validations") or ()):

@@ -3,7 +3,7 @@
 Source: the "Volume Snapshots" page and the API reference of kubernetes-csi/external-snapshotter.
 """
 
-from kajitori.api.meta import Object, ObjectKey, key_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, key_of, status_of, uid_of
 from kajitori.api.resource import Resource
 
 GROUP = "snapshot.storage.k8s.io"
@@ -36,7 +36,7 @@ def is_bound(snapshot: Object, content: Object) -> bool:
 
 
 def is_ready(snapshot_or_content: Object) -> bool:
-    return bool((snapshot_or_content.get("status") or {}).get("readyToUse"))
+    return bool(status_of(snapshot_or_content).get("readyToUse"))
 
 
 def names_snapshot(data_source: Object) -> bool:

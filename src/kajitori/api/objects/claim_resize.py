@@ -1,6 +1,6 @@
 """The status of a PersistentVolumeClaim during a resize (KEP-1790)."""
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.times import timestamp
 
 RESIZE_CONDITIONS = frozenset(("FileSystemResizePending", "Resizing", "ControllerResizeError", "NodeResizeError"))
@@ -9,7 +9,7 @@ ON_NODE = ("NodeResizePending", "NodeResizeInProgress")
 
 
 def stage_of(claim: Object) -> str:
-    return ((claim.get("status") or {}).get("allocatedResourceStatuses") or {}).get("storage") or ""
+    return (status_of(claim).get("allocatedResourceStatuses") or {}).get("storage") or ""
 
 
 def with_stage(claim: Object, stage: str) -> Object:
@@ -35,7 +35,7 @@ def with_resize_error(claim: Object, message: str, now_s: float) -> Object:
 
 def grown(claim: Object, size: str) -> Object:
     """The claim as it should be once its volume has that size."""
-    status = dict(claim.get("status") or {})
+    status = dict(status_of(claim))
     status["capacity"] = {**(status.get("capacity") or {}), "storage": size}
     stages = {name: stage for name, stage in (status.pop("allocatedResourceStatuses", {})).items() if name != "storage"}
     conditions = [c for c in status.pop("conditions", ()) if c["type"] not in RESIZE_CONDITIONS]

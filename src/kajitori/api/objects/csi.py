@@ -3,7 +3,7 @@
 import hashlib
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.api.meta import Object, name_of, status_of, uid_of
 
 PLUGIN = "kubernetes.io/csi"
 MANAGED_ANNOTATION = "volumes.kubernetes.io/controller-managed-attach-detach"
@@ -53,11 +53,11 @@ def requires_attachment(csi_driver: Object | None) -> bool:
 
 
 def attached_names(node: Object) -> list[str]:
-    return [entry["name"] for entry in (node.get("status") or {}).get("volumesAttached") or ()]
+    return [entry["name"] for entry in status_of(node).get("volumesAttached") or ()]
 
 
 def names_in_use(node: Object) -> list[str]:
-    return list((node.get("status") or {}).get("volumesInUse") or ())
+    return list(status_of(node).get("volumesInUse") or ())
 
 
 def new_csi_node(node: Object) -> Object:

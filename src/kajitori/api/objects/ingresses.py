@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
-from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of, namespace_of, spec_of
 from kajitori.api.well_known import ANNOTATION_INGRESS_CLASS
 
 CONTROLLER = "kajitori.io/ingress"
@@ -18,20 +18,20 @@ _NAMING = {
 
 def class_names(classes: Iterable[Object]) -> frozenset[str]:
     """The names of the IngressClasses that belong to the built-in controller."""
-    return frozenset(name_of(one) for one in classes if (one.get("spec") or {}).get("controller") == CONTROLLER)
+    return frozenset(name_of(one) for one in classes if spec_of(one).get("controller") == CONTROLLER)
 
 
 def class_of(ingress: Object) -> str:
     """The class of an Ingress. Admission has filled in the default one, so an Ingress without a class belongs to
     nobody."""
-    named = (ingress.get("spec") or {}).get("ingressClassName") or annotations_of(ingress).get(ANNOTATION_INGRESS_CLASS)
+    named = spec_of(ingress).get("ingressClassName") or annotations_of(ingress).get(ANNOTATION_INGRESS_CLASS)
     return named or ""
 
 
 def named_by(ingress: Object) -> Iterator[tuple[str, ObjectKey]]:
     """The kind and key of the Secrets and ConfigMaps that the controller reads for an Ingress, all in its namespace."""
     namespace, annotations = namespace_of(ingress), annotations_of(ingress)
-    for entry in (ingress.get("spec") or {}).get("tls") or ():
+    for entry in spec_of(ingress).get("tls") or ():
         if entry.get("secretName"):
             yield "Secret", ObjectKey(namespace, entry["secretName"])
     for name, kind in _NAMING.items():

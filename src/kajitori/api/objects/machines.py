@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection
 
-from kajitori.api.meta import Object, ObjectKey, annotations_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, status_of
 
 OF_FIRST_MACHINE = re.compile(r"node-[0-9]{1,3}")
 """The names that are reserved for the nodes of the first machine."""
@@ -48,7 +48,7 @@ STREAM_PORTS = {"TCP": ObjectKey("kube-system", "tcp-services"), "UDP": ObjectKe
 
 
 def internal_ips(node: Object) -> list[str]:
-    addresses = (node.get("status") or {}).get("addresses") or ()
+    addresses = status_of(node).get("addresses") or ()
     return [each["address"] for each in addresses if each.get("type") == "InternalIP"]
 
 

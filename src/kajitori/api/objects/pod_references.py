@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from kajitori.api.meta import Object, name_of, namespace_of, value_at
+from kajitori.api.meta import Object, name_of, namespace_of, status_of, value_at
 
 Target = tuple[str, str, str]
 """Plural, namespace and name of an object."""
@@ -56,7 +56,7 @@ def targets_of_pod(pod: Object) -> Iterator[Target]:
     for field in ("initContainers", "containers", "ephemeralContainers"):
         for container in spec.get(field) or ():
             yield from _targets_of_container(container, namespace)
-    if extended := (pod.get("status") or {}).get("extendedResourceClaimStatus"):
+    if extended := status_of(pod).get("extendedResourceClaimStatus"):
         yield "resourceclaims", namespace, extended["resourceClaimName"]
     made = {status["name"]: status.get("resourceClaimName") for status in _claim_statuses(pod)}
     for claim in spec.get("resourceClaims") or ():
@@ -68,7 +68,7 @@ def targets_of_pod(pod: Object) -> Iterator[Target]:
 
 def _claim_statuses(pod: Object) -> list[Object]:
     """The claims that were made from templates, as listed in the pod's status."""
-    return (pod.get("status") or {}).get("resourceClaimStatuses") or []
+    return status_of(pod).get("resourceClaimStatuses") or []
 
 
 def _targets_of_container(container: Object, namespace: str) -> Iterator[Target]:

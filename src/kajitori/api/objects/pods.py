@@ -7,7 +7,7 @@ as the scheduler counts them.
 from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
 
-from kajitori.api.meta import Object, annotations_of, condition_of
+from kajitori.api.meta import Object, annotations_of, condition_of, spec_of, status_of
 from kajitori.api.values.quantity import Quantity, milli, parse, value
 
 Amounts = dict[str, int]
@@ -50,13 +50,13 @@ TERMINAL = ("Succeeded", "Failed")
 
 
 def is_terminal(pod: Object) -> bool:
-    return (pod.get("status") or {}).get("phase") in TERMINAL
+    return status_of(pod).get("phase") in TERMINAL
 
 
 def deletion_grace_s(pod: Object, asked_s: int | None) -> int:
     """How long a pod may still run when its deletion is requested: as long as the request says, else the spec. Nothing
     runs before a node has the pod, or after its containers have ended."""
-    spec = pod.get("spec") or {}
+    spec = spec_of(pod)
     if not spec.get("nodeName") or is_terminal(pod):
         return 0
     grace_s: int = spec.get("terminationGracePeriodSeconds", _GRACE_S) if asked_s is None else asked_s
@@ -64,7 +64,7 @@ def deletion_grace_s(pod: Object, asked_s: int | None) -> int:
 
 
 def phase(pod: Object) -> str:
-    return (pod.get("status") or {}).get("phase") or ""
+    return status_of(pod).get("phase") or ""
 
 
 def is_ready(pod: Object) -> bool:
@@ -173,7 +173,7 @@ def spec_in_force(pod: Object) -> Object:
     Those are the largest of the wanted, allocated and actual ones. Wanted requests that the node can never grant do not
     count.
     """
-    spec, status = pod["spec"], pod.get("status") or {}
+    spec, status = pod["spec"], status_of(pod)
     infeasible = (condition_of(pod, "PodResizePending") or {}).get("reason") == "Infeasible"
     statuses = {s["name"]: s for f in ("containerStatuses", "initContainerStatuses") for s in status.get(f) or ()}
     found = dict(spec)
@@ -194,7 +194,7 @@ def spec_in_force(pod: Object) -> Object:
 
 def may_be_resizing(pod: Object) -> bool:
     """Whether `spec_in_force` may differ from the spec."""
-    spec, status = pod["spec"], pod.get("status") or {}
+    spec, status = pod["spec"], status_of(pod)
     if spec.get("resources") and _requests_in_force(spec, status, False) is not None:
         return True
     for field, reported in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):

@@ -4,7 +4,7 @@ controllers and both kinds of node."""
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, annotations_of, controller_of, key_of, name_of, uid_of
+from kajitori.api.meta import Object, annotations_of, controller_of, key_of, name_of, status_of, uid_of
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
 CONSUMERS_MAX = 256
@@ -28,7 +28,7 @@ class ClaimReference(NamedTuple):
 
 def claim_references(pod: Object) -> Iterator[ClaimReference]:
     """All claims that a pod needs, including the one that the scheduler creates for extended resources."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     generated = {each["name"]: each.get("resourceClaimName") for each in status.get("resourceClaimStatuses") or ()}
     for entry in pod["spec"].get("resourceClaims") or ():
         if name := entry.get("resourceClaimName"):
@@ -41,7 +41,7 @@ def claim_references(pod: Object) -> Iterator[ClaimReference]:
 
 def claimed_resources(pod: Object) -> set[str]:
     """The extended resources that the pod gets through a claim instead of from its node's allocatable resources."""
-    extended = (pod.get("status") or {}).get("extendedResourceClaimStatus") or {}
+    extended = status_of(pod).get("extendedResourceClaimStatus") or {}
     return {mapping["resourceName"] for mapping in extended.get("requestMappings") or ()}
 
 
@@ -80,7 +80,7 @@ def failed_prepare_message(problem: Exception) -> str:
 
 
 def allocation_of(claim: Object) -> Object | None:
-    return (claim.get("status") or {}).get("allocation")
+    return status_of(claim).get("allocation")
 
 
 def allocated_devices(allocation: Object | None) -> list[Object]:
@@ -89,7 +89,7 @@ def allocated_devices(allocation: Object | None) -> list[Object]:
 
 
 def consumers_of(claim: Object) -> list[Object]:
-    return (claim.get("status") or {}).get("reservedFor") or []
+    return status_of(claim).get("reservedFor") or []
 
 
 def is_reserved_for(claim: Object, pod_uid: str) -> bool:

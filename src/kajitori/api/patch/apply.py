@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.errors import Conflict
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, annotations_of
 from kajitori.api.patch.configuration import check_live, not_convertible
 from kajitori.api.patch.field_sets import EMPTY, FieldSet, Path, difference, holds, in_set_order, shown
 from kajitori.api.patch.managed_fields import (
@@ -192,7 +192,7 @@ def _shown_owner(owner: Owner) -> str:
 
 def _applied_before(node: Node, live: Object) -> FieldSet:
     """The fields that kubectl's client-side apply set and that have not changed since. They are no conflicts for it."""
-    annotation = (live["metadata"].get("annotations") or {}).get(ANNOTATION_LAST_APPLIED)
+    annotation = annotations_of(live).get(ANNOTATION_LAST_APPLIED)
     if not annotation:
         return EMPTY
     try:

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required
 from kajitori.api.formats import c_identifier, dns_1035_errors, path_segment_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.admission import match_conditions, rule_errors
 from kajitori.api.validation.checks import (
@@ -28,7 +28,7 @@ _MUTABLE = ("*", "CONNECT", "CREATE", "UPDATE")
 
 
 def validate_validating_policy(policy: Object) -> list[FieldError]:
-    return first_errors(_validating_policy(policy["metadata"].get("name") or "", policy.get("spec") or {}))
+    return first_errors(_validating_policy(policy["metadata"].get("name") or "", spec_of(policy)))
 
 
 def _validating_policy(name: str, spec: Object) -> Errors:
@@ -91,7 +91,7 @@ def _annotation(path: str, policy: str, annotation: Object, expressions: "Policy
 
 
 def validate_mutating_policy(policy: Object) -> list[FieldError]:
-    return first_errors(_mutating_policy(policy.get("spec") or {}))
+    return first_errors(_mutating_policy(spec_of(policy)))
 
 
 def _mutating_policy(spec: Object) -> Errors:
@@ -227,11 +227,11 @@ def _resource_names(path: str, names: Sequence[str]) -> Errors:
 
 
 def validate_policy_binding(binding: Object) -> list[FieldError]:
-    return first_errors(_policy_binding(binding.get("spec") or {}, mutating=False))
+    return first_errors(_policy_binding(spec_of(binding), mutating=False))
 
 
 def validate_mutating_policy_binding(binding: Object) -> list[FieldError]:
-    return first_errors(_policy_binding(binding.get("spec") or {}, mutating=True))
+    return first_errors(_policy_binding(spec_of(binding), mutating=True))
 
 
 def _policy_binding(spec: Object, *, mutating: bool) -> Errors:

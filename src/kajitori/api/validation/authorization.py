@@ -3,7 +3,7 @@
 from kajitori.api.defaults.cluster import RBAC_GROUP
 from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required
 from kajitori.api.formats import path_segment_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import Errors, each, label_selector, must, unsupported
 
@@ -129,7 +129,7 @@ def validate_local_access_review(review: Object) -> list[FieldError]:
 
 
 def _asked(review: Object) -> Errors:
-    spec = review.get("spec") or {}
+    spec = spec_of(review)
     given = [spec.get("resourceAttributes") is not None, spec.get("nonResourceAttributes") is not None]
     if all(given):
         yield _path_asked(spec, "cannot be specified in combination with resourceAttributes")
@@ -147,14 +147,14 @@ def _path_asked(spec: Object, detail: str) -> FieldError:
 
 
 def _subject_given(review: Object) -> Errors:
-    spec = review.get("spec") or {}
+    spec = spec_of(review)
     if not spec.get("user") and not spec.get("groups"):
         yield invalid("spec.user", spec.get("user") or "", "at least one of user or group must be specified")
 
 
 def _selectors(review: Object) -> Errors:
     """Checks the selectors of the resource attributes. Unknown operators are allowed, because clients may be newer."""
-    asked = (review.get("spec") or {}).get("resourceAttributes") or {}
+    asked = spec_of(review).get("resourceAttributes") or {}
     for field, named in (("fieldSelector", False), ("labelSelector", True)):
         selector, at = asked.get(field), f"spec.resourceAttributes.{field}"
         if selector is None:
@@ -183,7 +183,7 @@ def _bare(review: Object, *allowed: str, detail: str = "must be empty") -> Error
 
 
 def _in_its_namespace(review: Object) -> Errors:
-    spec, namespace = review.get("spec") or {}, (review.get("metadata") or {}).get("namespace") or ""
+    spec, namespace = spec_of(review), (review.get("metadata") or {}).get("namespace") or ""
     asked = spec.get("resourceAttributes")
     if asked is not None and (asked.get("namespace") or "") != namespace:
         field = "spec.resourceAttributes.namespace"

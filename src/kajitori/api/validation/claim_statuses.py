@@ -14,7 +14,7 @@ from kajitori.api.field_errors import (
     too_long,
 )
 from kajitori.api.formats import label_errors, without_leading_zeros
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.resource_claims import allocated_devices, device_identity
 from kajitori.api.validation.checks import Errors, distinct, driver_name, each, limited, must, one_of
 from kajitori.api.validation.dynamic_resources import (
@@ -40,7 +40,7 @@ _NORMAL_FORM = (
 
 
 def validate_claim_status(new: Object, old: Object) -> list[FieldError]:
-    return first_errors(_status(new, new.get("status") or {}, old.get("status") or {}))
+    return first_errors(_status(new, status_of(new), status_of(old)))
 
 
 def _status(claim: Object, status: Object, before: Object) -> Errors:

@@ -16,7 +16,7 @@ from kajitori.api.field_errors import (
     too_long,
 )
 from kajitori.api.formats import CIDR_RULE, cidr_errors, config_key_errors, legacy_cidr_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, annotations_of, spec_of, status_of
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import Errors, each, must, not_negative, positive, same_as_before, unsupported
@@ -99,7 +99,7 @@ def _secret(secret: Object, data: dict[str, str]) -> Errors:
         yield too_long("data", "", SIZE_BYTES_MAX)
     kind = secret.get("type") or ""
     if kind == SECRET_SERVICE_ACCOUNT_TOKEN:
-        if not (secret["metadata"].get("annotations") or {}).get(ANNOTATION_SERVICE_ACCOUNT_NAME):
+        if not annotations_of(secret).get(ANNOTATION_SERVICE_ACCOUNT_NAME):
             yield required(f"metadata.annotations[{ANNOTATION_SERVICE_ACCOUNT_NAME}]")
     elif kind in _DOCKER_KEYS:
         yield from _docker_configuration(_DOCKER_KEYS[kind], data)
@@ -134,7 +134,7 @@ STANDARD_FINALIZERS = ("kubernetes", "orphan", "foregroundDeletion")
 
 def validate_namespace(namespace: Object) -> list[FieldError]:
     """Checks spec.finalizers, which protect the namespace's contents. metadata.finalizers protect the object itself."""
-    return first_errors(_finalizers((namespace.get("spec") or {}).get("finalizers") or []))
+    return first_errors(_finalizers(spec_of(namespace).get("finalizers") or []))
 
 
 def _finalizers(names: list[str]) -> Errors:
@@ -146,7 +146,7 @@ def _finalizers(names: list[str]) -> Errors:
 
 
 def validate_limit_range(limit_range: Object) -> list[FieldError]:
-    return first_errors(_limit_range(limit_range.get("spec") or {}))
+    return first_errors(_limit_range(spec_of(limit_range)))
 
 
 _LIMIT_TYPES = ("Container", "PersistentVolumeClaim", "Pod")
@@ -265,7 +265,7 @@ _ONLY_EXISTS = (
 
 
 def validate_resource_quota(quota: Object) -> list[FieldError]:
-    return first_errors(_resource_quota(quota.get("spec") or {}))
+    return first_errors(_resource_quota(spec_of(quota)))
 
 
 def _resource_quota(spec: Object) -> Errors:  # noqa: C901
@@ -311,7 +311,7 @@ def _resource_quota(spec: Object) -> Errors:  # noqa: C901
 
 def validate_resource_quota_update(new: Object, old: Object) -> list[FieldError]:
     def scopes(quota: Object) -> list[str]:
-        return sorted((quota.get("spec") or {}).get("scopes") or ())
+        return sorted(spec_of(quota).get("scopes") or ())
 
     if scopes(new) != scopes(old):
         return [invalid("spec.scopes", new["spec"].get("scopes"), "field is immutable")]
@@ -330,7 +330,7 @@ def _amounts(path: str, quota: Object) -> Errors:
 
 
 def validate_lease(lease: Object) -> list[FieldError]:
-    spec = lease.get("spec") or {}
+    spec = spec_of(lease)
     errors = list(positive("spec.leaseDurationSeconds", spec.get("leaseDurationSeconds"), "must be greater than 0"))
     return errors + list(not_negative("spec.leaseTransitions", spec.get("leaseTransitions")))
 
@@ -363,7 +363,7 @@ _FEATURE_RULE = (
 
 
 def validate_node(node: Object) -> list[FieldError]:
-    return first_errors(_node(node.get("spec") or {}, node.get("status") or {}))
+    return first_errors(_node(spec_of(node), status_of(node)))
 
 
 def _node(spec: Object, status: Object) -> Errors:
@@ -408,13 +408,13 @@ def _declared_features(names: list[str]) -> Errors:
 
 
 def validate_node_update(new: Object, old: Object) -> list[FieldError]:
-    return first_errors(_node_update(new.get("spec") or {}, old.get("spec") or {}, new, old))
+    return first_errors(_node_update(spec_of(new), spec_of(old), new, old))
 
 
 def _node_update(spec: Object, before: Object, new: Object, old: Object) -> Errors:
-    addresses = (new.get("status") or {}).get("addresses") or []
+    addresses = status_of(new).get("addresses") or []
     seen: set[tuple[str, str]] = set()
-    for index, address in enumerate(addresses if addresses != (old.get("status") or {}).get("addresses") else ()):
+    for index, address in enumerate(addresses if addresses != status_of(old).get("addresses") else ()):
         if (key := (address.get("type") or "", address.get("address") or "")) in seen:
             yield duplicate(f"status.addresses[{index}]", as_shown("core.NodeAddress", address))
         seen.add(key)

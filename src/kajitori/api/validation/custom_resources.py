@@ -17,7 +17,7 @@ from kajitori.api.field_errors import (
 from kajitori.api.formats import dns_1035_errors, subdomain_errors
 from kajitori.api.gateway.definitions import definitions as gateway_definitions
 from kajitori.api.gateway.kinds import GATEWAY
-from kajitori.api.meta import Object, condition_is
+from kajitori.api.meta import Object, annotations_of, condition_is, spec_of, status_of
 from kajitori.api.schema.shown import shown_root
 from kajitori.api.validation.admission import client_config
 from kajitori.api.validation.checks import Errors, each, must, one_of, same_as_before
@@ -34,7 +34,7 @@ _COLUMN_FORMATS = ("byte", "date", "date-time", "double", "float", "int32", "int
 
 def validate_definition(definition: Object) -> list[FieldError]:
     """The rules of the Gateway API's CRDs that come with the cluster are not compiled at each first start."""
-    is_gateway_api = (definition.get("spec") or {}).get("group") == GATEWAY.group
+    is_gateway_api = spec_of(definition).get("group") == GATEWAY.group
     included = (
         [version for each in gateway_definitions() for version in each["spec"]["versions"]] if is_gateway_api else []
     )
@@ -53,7 +53,7 @@ def _schema_of(version: Object) -> Object | None:
 
 def _definition(definition: Object, judged: list[Object | None]) -> Errors:
     """`judged` holds schemas whose rules have already been validated."""
-    spec, status = definition.get("spec") or {}, definition.get("status") or {}
+    spec, status = spec_of(definition), status_of(definition)
     names, group = spec.get("names") or {}, spec.get("group") or ""
     name = definition["metadata"].get("name") or ""
     if name and name != f"{names.get('plural') or ''}.{group}":
@@ -77,10 +77,10 @@ _PROTECTED = ("k8s.io", "kubernetes.io")
 def approval(definition: Object) -> tuple[str, str, str] | None:
     """The status, reason and message of the condition KubernetesAPIApprovalPolicyConformant. Groups of the Kubernetes
     project need its approval (KEP-1111); None for all other groups."""
-    group = (definition.get("spec") or {}).get("group") or ""
+    group = spec_of(definition).get("group") or ""
     if not any(group == domain or group.endswith(f".{domain}") for domain in _PROTECTED):
         return None
-    text = (definition["metadata"].get("annotations") or {}).get(_APPROVAL) or ""
+    text = annotations_of(definition).get(_APPROVAL) or ""
     more = "see https://github.com/kubernetes/enhancements/pull/1111"
     if not text:
         return "False", "MissingAnnotation", f'protected groups must have approval annotation "{_APPROVAL}", {more}'
@@ -431,11 +431,11 @@ def _stored_versions(spec: Object, status: Object) -> Errors:
 def validate_definition_update(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. Schemas that the CRD already had do not have their rules compiled again, which is
     slow."""
-    spec, status = new.get("spec") or {}, new.get("status") or {}
-    versions = (old.get("spec") or {}).get("versions") or ()
+    spec, status = spec_of(new), status_of(new)
+    versions = spec_of(old).get("versions") or ()
     return [
         *first_errors(_spec(spec, spec.get("group") or "", [_schema_of(version) for version in versions])),
-        *first_errors(_definition_update(spec, old["spec"], old.get("status") or {})),
+        *first_errors(_definition_update(spec, old["spec"], status_of(old))),
         *first_errors(_accepted_names(status)),
         *first_errors(_stored_versions(spec, status)),
         *first_errors(_without_approval(new)),
@@ -446,7 +446,7 @@ def validate_definition_update(new: Object, old: Object) -> list[FieldError]:
 
 def invalid_ca_bundle(definition: Object) -> str:
     """The conversion webhook's caBundle if it has no certificate, such as a placeholder; otherwise ""."""
-    webhook = ((definition.get("spec") or {}).get("conversion") or {}).get("webhook") or {}
+    webhook = (spec_of(definition).get("conversion") or {}).get("webhook") or {}
     bundle: str = (webhook.get("clientConfig") or {}).get("caBundle") or ""
     blocks = pem.blocks(base64.b64decode(bundle))
     return "" if any(each.type == "CERTIFICATE" and pem.certificate(each.der) for each in blocks) else bundle
@@ -461,7 +461,7 @@ def _ca_bundle_update(new: Object, old: Object) -> Errors:
 
 def validate_definition_status(new: Object, old: Object) -> list[FieldError]:
     """Checks the accepted names only. The stored versions are checked at the next update of the CRD."""
-    return first_errors(_accepted_names(new.get("status") or {}))
+    return first_errors(_accepted_names(status_of(new)))
 
 
 def _accepted_names(status: Object) -> Errors:

@@ -7,7 +7,7 @@ import orjson
 
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, invalid, required, too_long
 from kajitori.api.formats import c_identifier, label_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import (
     Errors,
@@ -44,7 +44,7 @@ RequestNames = dict[str, set[str]]
 
 
 def validate_device_class(device_class: Object) -> list[FieldError]:
-    return first_errors(_device_class(device_class.get("spec") or {}))
+    return first_errors(_device_class(spec_of(device_class)))
 
 
 def _device_class(spec: Object) -> Errors:
@@ -56,11 +56,11 @@ def _device_class(spec: Object) -> Errors:
 
 
 def validate_resource_claim(claim: Object) -> list[FieldError]:
-    return first_errors(_claim_spec("spec", claim.get("spec") or {}))
+    return first_errors(_claim_spec("spec", spec_of(claim)))
 
 
 def validate_resource_claim_template(template: Object) -> list[FieldError]:
-    return first_errors(_template(template.get("spec") or {}))
+    return first_errors(_template(spec_of(template)))
 
 
 def _template(spec: Object) -> Errors:
@@ -68,7 +68,7 @@ def _template(spec: Object) -> Errors:
     yield from annotations("spec.metadata.annotations", metadata.get("annotations"))
     yield from labels("spec.metadata.labels", metadata.get("labels"))
     yield from only_labels_and_annotations("spec.metadata", metadata)
-    yield from _claim_spec("spec.spec", spec.get("spec") or {})
+    yield from _claim_spec("spec.spec", spec_of(spec))
 
 
 def each_of(

@@ -4,7 +4,7 @@ import base64
 
 from kajitori.api.field_errors import FieldError, first_errors, invalid, required
 from kajitori.api.formats import dns_1035_errors, path_segment_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.validation.checks import Errors, must
 
 
@@ -13,7 +13,7 @@ def validate_api_service(service: Object) -> list[FieldError]:
 
 
 def _api_service(service: Object) -> Errors:  # noqa: C901
-    spec, name = service.get("spec") or {}, service["metadata"].get("name") or ""
+    spec, name = spec_of(service), service["metadata"].get("name") or ""
     group, version = spec.get("group") or "", spec.get("version") or ""
     wanted = f"{version}.{group}" if group else f"{version}."
     if name and name != wanted and not path_segment_errors(name):

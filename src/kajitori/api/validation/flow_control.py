@@ -6,7 +6,7 @@ from functools import partial
 
 from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.validation.checks import Errors, each, must, must_be_given, one_of, unsupported
 from kajitori.api.validation.immutability import same
@@ -48,7 +48,7 @@ _FIXED_SCHEMAS = {
 
 
 def validate_flow_schema(schema: Object) -> list[FieldError]:
-    name, spec = schema["metadata"].get("name") or "", schema.get("spec") or {}
+    name, spec = schema["metadata"].get("name") or "", spec_of(schema)
     errors = first_errors(_flow_schema(name, spec))
     if name in _FIXED_SCHEMAS and not same(spec, _FIXED_SCHEMAS[name]):
         shown = as_shown("flowcontrol.FlowSchemaSpec", spec)
@@ -182,7 +182,7 @@ _CATCH_ALL = {
 
 
 def validate_priority_level(level: Object) -> list[FieldError]:
-    return first_errors(_priority_level(level["metadata"].get("name") or "", level.get("spec") or {}))
+    return first_errors(_priority_level(level["metadata"].get("name") or "", spec_of(level)))
 
 
 def _priority_level(name: str, spec: Object) -> Errors:

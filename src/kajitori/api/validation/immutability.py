@@ -3,7 +3,7 @@
 from typing import Any
 
 from kajitori.api.field_errors import FieldError, first_errors, invalid
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.schema.internal_shapes import as_shown, list_as_shown
 from kajitori.api.validation.checks import IMMUTABLE, Errors
 from kajitori.upstream.features import enabled
@@ -42,21 +42,21 @@ def validate_same_selector(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_attachment_update(new: Object, old: Object) -> list[FieldError]:
-    spec = new.get("spec") or {}
+    spec = spec_of(new)
     return [] if spec == old["spec"] else [invalid("spec", as_shown("storage.VolumeAttachmentSpec", spec), IMMUTABLE)]
 
 
 def validate_resource_claim_update(new: Object, old: Object) -> list[FieldError]:
-    return list(unchanged("spec", "resource.ResourceClaimSpec", new.get("spec") or {}, old.get("spec") or {}))
+    return list(unchanged("spec", "resource.ResourceClaimSpec", spec_of(new), spec_of(old)))
 
 
 def validate_resource_claim_template_update(new: Object, old: Object) -> list[FieldError]:
     struct = "resource.ResourceClaimTemplateSpec"
-    return list(unchanged("spec", struct, new.get("spec") or {}, old.get("spec") or {}))
+    return list(unchanged("spec", struct, spec_of(new), spec_of(old)))
 
 
 def validate_csi_node_update(new: Object, old: Object) -> list[FieldError]:
-    return first_errors(_csi_node_update(new.get("spec") or {}, old.get("spec") or {}))
+    return first_errors(_csi_node_update(spec_of(new), spec_of(old)))
 
 
 def _csi_node_update(new: Object, old: Object) -> Errors:
@@ -70,7 +70,7 @@ def _csi_node_update(new: Object, old: Object) -> Errors:
 
 
 def validate_csi_driver_update(new: Object, old: Object) -> list[FieldError]:
-    spec, before = new.get("spec") or {}, old.get("spec") or {}
+    spec, before = spec_of(new), spec_of(old)
     return [
         invalid(path, spec.get(field), IMMUTABLE)
         for path, field in (

@@ -7,7 +7,7 @@ Most rules apply only if their fields have changed, so that a Job that already v
 from dataclasses import dataclass
 
 from kajitori.api.field_errors import OMITTED, FieldError, InOrder, duplicate, invalid, required
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.validation.checks import Errors, not_negative
 from kajitori.api.values.job_indexes import index_ranges
 
@@ -38,7 +38,7 @@ class _Change:
 
 
 def validate_job_status(new: Object, old: Object) -> list[FieldError]:
-    status, before = new.get("status") or {}, old.get("status") or {}
+    status, before = status_of(new), status_of(old)
     change = _Change(new["spec"], status, before, _true(status), _true(before))
     rules = (_counts, _outcome, _of_ended, _indexes, _pods, _success, _against_old)
     return [error for rule in rules for error in rule(change)]

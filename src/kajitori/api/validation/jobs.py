@@ -11,7 +11,7 @@ from kajitori.api.field_errors import (
     too_many,
 )
 from kajitori.api.formats import label_errors
-from kajitori.api.meta import Object, condition_is
+from kajitori.api.meta import Object, condition_is, spec_of, status_of
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import (
@@ -58,7 +58,7 @@ def validate_job(job: Object) -> list[FieldError]:
 
 def _job(job: Object, stored: Object | None = None) -> Errors:
     """`stored` is the spec before an update."""
-    spec = job.get("spec") or {}
+    spec = spec_of(job)
     yield from job_spec("spec", spec, stored)
     selector = spec.get("selector")
     if selector is None:
@@ -93,7 +93,7 @@ def job_spec(path: str, spec: Object, stored: Object | None = None) -> Errors:
     yield from _replacement_policy(path, spec)
     yield from pod_template(f"{path}.template", template)
     at = f"{path}.template.spec.restartPolicy"
-    restart = (template.get("spec") or {}).get("restartPolicy") or ""
+    restart = spec_of(template).get("restartPolicy") or ""
     if restart in ("", "Always"):
         yield required(at, 'valid values: "OnFailure", "Never"')
     elif restart not in ("OnFailure", "Never"):
@@ -119,7 +119,7 @@ def _failure_policy(path: str, policy: Object, spec: Object) -> Errors:
     rules = policy.get("rules") or ()
     if len(rules) > _RULES_MAX:
         yield too_many(f"{at}.rules", len(rules), _RULES_MAX)
-    pod = (spec.get("template") or {}).get("spec") or {}
+    pod = spec_of(spec.get("template") or {})
     names = {c.get("name") for field in ("containers", "initContainers") for c in pod.get(field) or ()}
     for rule, rule_at in each(policy, "rules", at):
         action = rule.get("action") or ""
@@ -179,7 +179,7 @@ def revalidate_job(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. As upstream does, it validates the new spec twice, so each error has two causes."""
     if keeps_spec(new, old):
         return []
-    update = _job_update(new["spec"], old["spec"], old.get("status") or {})
+    update = _job_update(new["spec"], old["spec"], status_of(old))
     return [*first_errors(_generated_labels(new, old)), *first_errors(_job(new, old["spec"])) * 2, *update]
 
 
@@ -227,7 +227,7 @@ def _template_update(after: Object, before: Object, spec: Object, status: Object
     new, old = (_without_directives(each) if may_move else each for each in (after, before))
     if rests and enabled("MutablePodResourcesForSuspendedJobs"):
         if _without_resources(new) != _without_resources(old):
-            yield invalid("spec.template.spec", as_shown("core.PodSpec", after.get("spec") or {}), "field is immutable")
+            yield invalid("spec.template.spec", as_shown("core.PodSpec", spec_of(after)), "field is immutable")
     elif new != old:
         yield invalid("spec.template", as_shown("core.PodTemplateSpec", after), "field is immutable")
 
@@ -256,15 +256,15 @@ def _awaits_start(spec: Object, status: Object) -> bool:
 
 def _without_directives(template: Object) -> Object:
     directives = ("nodeSelector", "affinity", "tolerations", "schedulingGates")
-    spec = {k: v for k, v in (template.get("spec") or {}).items() if k not in directives}
-    affinity = (template.get("spec") or {}).get("affinity") or {}
+    spec = {k: v for k, v in spec_of(template).items() if k not in directives}
+    affinity = spec_of(template).get("affinity") or {}
     if elsewhere := {k: v for k, v in affinity.items() if k != "nodeAffinity"}:
         spec["affinity"] = elsewhere
     return {"spec": spec}
 
 
 def _without_resources(template: Object) -> Object:
-    spec = dict(template.get("spec") or {})
+    spec = dict(spec_of(template))
     for name in ("containers", "initContainers"):
         spec[name] = [{k: v for k, v in c.items() if k != "resources"} for c in spec.get(name) or ()]
     return spec
@@ -281,12 +281,12 @@ def revalidate_cron_job(new: Object, old: Object) -> list[FieldError]:
 
 
 def _job_of(cron_job: Object) -> Object:
-    found: Object = ((cron_job.get("spec") or {}).get("jobTemplate") or {}).get("spec") or {}
+    found: Object = spec_of(spec_of(cron_job).get("jobTemplate") or {})
     return found
 
 
 def _cron_job(cron_job: Object, stored: Object | None) -> Errors:
-    spec, name = cron_job.get("spec") or {}, cron_job["metadata"].get("name") or ""
+    spec, name = spec_of(cron_job), cron_job["metadata"].get("name") or ""
     schedule, zone = spec.get("schedule") or "", spec.get("timeZone")
     if not schedule:
         yield required("spec.schedule")

@@ -17,7 +17,7 @@ from kajitori.api.formats import (
     subdomain_errors,
     wildcard_errors,
 )
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import Object, annotations_of, spec_of
 from kajitori.api.validation.checks import (
     IMMUTABLE,
     Errors,
@@ -42,17 +42,17 @@ _SUFFIXES = ("/..", "/.")
 
 
 def validate_ingress(ingress: Object) -> list[FieldError]:
-    return [*first_errors(_ingress(ingress.get("spec") or {})), *first_errors(_one_class(ingress))]
+    return [*first_errors(_ingress(spec_of(ingress))), *first_errors(_one_class(ingress))]
 
 
 def revalidate_ingress(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. Ingresses from older releases may name two classes."""
-    return first_errors(_ingress(new.get("spec") or {}))
+    return first_errors(_ingress(spec_of(new)))
 
 
 def _one_class(ingress: Object) -> Errors:
     named, annotated = (
-        (ingress.get("spec") or {}).get("ingressClassName"),
+        spec_of(ingress).get("ingressClassName"),
         annotations_of(ingress).get(ANNOTATION_INGRESS_CLASS),
     )
     if named is not None and annotated is not None and annotated != named:
@@ -139,7 +139,7 @@ def _backend(path: str, backend: Object) -> Errors:
 
 
 def validate_ingress_class(ingress_class: Object) -> list[FieldError]:
-    return first_errors(_ingress_class(ingress_class.get("spec") or {}))
+    return first_errors(_ingress_class(spec_of(ingress_class)))
 
 
 def _ingress_class(spec: Object) -> Errors:
@@ -169,7 +169,7 @@ def validate_ingress_class_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_network_policy(policy: Object) -> list[FieldError]:
-    return first_errors(_network_policy(policy.get("spec") or {}))
+    return first_errors(_network_policy(spec_of(policy)))
 
 
 def _network_policy(spec: Object) -> Errors:
@@ -238,7 +238,7 @@ def _strictly_inside(inner: str, outer: str) -> bool:
 
 
 def validate_ip_address(address: Object) -> list[FieldError]:
-    return first_errors(_ip_address(address.get("spec") or {}))
+    return first_errors(_ip_address(spec_of(address)))
 
 
 def _ip_address(spec: Object) -> Errors:
@@ -262,7 +262,7 @@ def validate_ip_address_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_service_cidr(service_cidr: Object) -> list[FieldError]:
-    return first_errors(_service_cidr((service_cidr.get("spec") or {}).get("cidrs") or []))
+    return first_errors(_service_cidr(spec_of(service_cidr).get("cidrs") or []))
 
 
 def _service_cidr(cidrs: list[str]) -> Errors:

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
 from kajitori.api.field_errors import OMITTED, FieldError, first_errors, invalid, required, too_long
 from kajitori.api.formats import subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.times import parse_timestamp
 from kajitori.api.validation.checks import IMMUTABLE, Errors, must, one_of
@@ -33,13 +33,13 @@ _EMAIL = re.compile(rf"{_MAILBOX}|[^<>@]*<{_MAILBOX}>")
 
 
 def validate_request(request: Object) -> list[FieldError]:
-    return first_errors(_spec(request.get("spec") or {}))
+    return first_errors(_spec(spec_of(request)))
 
 
 def revalidate_request(new: Object, old: Object) -> list[FieldError]:
     if same(new.get("spec"), old["spec"]):
         return []
-    return [invalid("spec", as_shown("certificates.PodCertificateRequestSpec", new.get("spec") or {}), IMMUTABLE)]
+    return [invalid("spec", as_shown("certificates.PodCertificateRequestSpec", spec_of(new)), IMMUTABLE)]
 
 
 def _spec(spec: Object) -> Errors:
@@ -112,7 +112,7 @@ def _key_error(path: str, key: PublicKeyTypes, shown: str, curves: str) -> Field
 
 def validate_request_status(new: Object, old: Object) -> list[FieldError]:
     """The API server also checks the time and the signer's permission; see `apiserver.certificates.pod_requests`."""
-    status, before = ({k: v for k, v in (each.get("status") or {}).items() if v} for each in (new, old))
+    status, before = ({k: v for k, v in status_of(each).items() if v} for each in (new, old))
     if errors := first_errors(_conditions(status)):
         return errors
     if before.get("conditions"):

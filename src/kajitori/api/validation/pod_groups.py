@@ -4,7 +4,7 @@ from copy import deepcopy
 
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, path_segment_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 from kajitori.api.validation.checks import Errors, distinct, each, limited, must_be_given, same_as_before, when_given
 from kajitori.api.validation.statuses import conditions
 
@@ -12,7 +12,7 @@ _TEMPLATES_MAX = 8
 
 
 def validate_workload(workload: Object) -> list[FieldError]:
-    return first_errors(_workload(workload.get("spec") or {}))
+    return first_errors(_workload(spec_of(workload)))
 
 
 def _workload(spec: Object) -> Errors:
@@ -31,7 +31,7 @@ def _workload(spec: Object) -> Errors:
 
 
 def validate_pod_group(group: Object) -> list[FieldError]:
-    spec = group.get("spec") or {}
+    spec = spec_of(group)
     return [
         *first_errors(_template_reference("spec.podGroupTemplateRef", spec.get("podGroupTemplateRef"))),
         *first_errors(_workload_reference("spec.workloadRef", spec.get("workloadRef"))),
@@ -81,17 +81,17 @@ def validate_beta_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def _without_sizes(obj: Object) -> Object:
-    spec = deepcopy(obj.get("spec") or {})
+    spec = deepcopy(spec_of(obj))
     for holder in (spec, *(spec.get("podGroupTemplates") or ())):
         ((holder.get("schedulingPolicy") or {}).get("gang") or {}).pop("minCount", None)
     return {"spec": spec}
 
 
 def validate_unchanged_spec(new: Object, old: Object) -> list[FieldError]:
-    spec, before = new.get("spec") or {}, old.get("spec") or {}
+    spec, before = spec_of(new), spec_of(old)
     fields = sorted(spec.keys() | before.keys())
     return [error for field in fields for error in same_as_before(f"spec.{field}", spec.get(field), before.get(field))]
 
 
 def validate_pod_group_status(new: Object, _old: Object) -> list[FieldError]:
-    return first_errors(conditions(new.get("status") or {}))
+    return first_errors(conditions(status_of(new)))

@@ -4,7 +4,7 @@ from copy import deepcopy
 from typing import Any
 
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, annotations_of, status_of
 from kajitori.api.objects.pods import qos_class
 from kajitori.api.schema.internal_shapes import as_shown, difference, list_as_shown
 from kajitori.api.validation.checks import Errors
@@ -173,7 +173,7 @@ def _gates_update(new: Object, old: Object) -> Errors:
 
 def validate_ephemeral_update(new: Object, old: Object) -> list[FieldError]:
     """Checks the `ephemeralcontainers` subresource: containers can be added, but not changed or removed."""
-    if ANNOTATION_MIRROR_POD in (old["metadata"].get("annotations") or {}):
+    if ANNOTATION_MIRROR_POD in annotations_of(old):
         return [forbidden("", "static pods do not support ephemeral containers")]
     after = {c.get("name"): c for c in new["spec"].get("ephemeralContainers") or ()}
     errors = first_errors(_annotations(new, old))
@@ -199,7 +199,7 @@ _INIT_RESIZE = "InPlacePodVerticalScalingInitContainers"
 def validate_resize_update(new: Object, old: Object) -> list[FieldError]:
     """Checks the `resize` subresource: only CPU and memory may change, and the QoS class must stay the same
     (KEP-1287)."""
-    if ANNOTATION_MIRROR_POD in (old["metadata"].get("annotations") or {}):
+    if ANNOTATION_MIRROR_POD in annotations_of(old):
         return [forbidden("", "static pods cannot be resized")]
     if ((old["spec"].get("os") or {}).get("name")) == "windows":
         return [forbidden("", "windows pods cannot be resized")]
@@ -207,9 +207,9 @@ def validate_resize_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def _resize(new: Object, old: Object) -> Errors:
-    status = old.get("status") or {}
+    status = status_of(old)
     if qos_class(new) != (status.get("qosClass") or qos_class(old)):
-        shown = (new.get("status") or {}).get("qosClass") or ""
+        shown = status_of(new).get("qosClass") or ""
         yield invalid("spec", shown, "Pod QOS Class may not change as a result of resizing")
     running = (c for c in status.get("containerStatuses") or () if (c.get("state") or {}).get("running") is not None)
     if (first := next(running, None)) is not None and first.get("resources") is None:

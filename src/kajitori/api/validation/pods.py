@@ -12,7 +12,7 @@ from kajitori.api.field_errors import (
     too_long,
 )
 from kajitori.api.formats import ip_errors, label_errors, search_path_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import (
     Errors,
@@ -56,7 +56,7 @@ _NAMESERVERS_MAX, _SEARCHES_MAX, _SEARCH_CHARACTERS_MAX = 3, 32, 2048
 
 
 def validate_new_pod(pod: Object) -> list[FieldError]:
-    errors, spec = validate_pod(pod), pod.get("spec") or {}
+    errors, spec = validate_pod(pod), spec_of(pod)
     if spec.get("ephemeralContainers"):
         errors = [*errors, forbidden("spec.ephemeralContainers", "cannot be set on create")]
     if spec.get("nodeName") and spec.get("schedulingGates"):
@@ -71,7 +71,7 @@ def revalidate_pod(new: Object, _old: Object) -> list[FieldError]:
 
 
 def validate_pod(pod: Object) -> list[FieldError]:
-    spec = pod.get("spec") or {}
+    spec = spec_of(pod)
     # The pod's name is part of the names of its ephemeral claims.
     errors = first_errors(pod_spec("spec", spec, pod["metadata"].get("name") or ""))
     if not spec.get("serviceAccountName"):
@@ -95,7 +95,7 @@ def pod_template(path: str, template: Object) -> Errors:
     metadata = template.get("metadata") or {}
     yield from labels(f"{path}.labels", metadata.get("labels"))
     yield from annotations(f"{path}.annotations", metadata.get("annotations"))
-    spec = template.get("spec") or {}
+    spec = spec_of(template)
     yield from pod_annotations(f"{path}.annotations", metadata.get("annotations") or {}, spec)
     yield from pod_spec(f"{path}.spec", spec)
     yield from profiles_match(f"{path}.spec", metadata.get("annotations") or {}, spec)

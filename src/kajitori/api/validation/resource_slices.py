@@ -8,7 +8,7 @@ from typing import Any
 
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import label_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 from kajitori.api.schema.internal_shapes import list_as_shown
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import Errors, driver_name, limited, must, must_be_given, one_of, same_as_before
@@ -42,11 +42,11 @@ _SEMVER = re.compile(
 
 
 def validate_resource_slice(resource_slice: Object) -> list[FieldError]:
-    return first_errors(_resource_slice(resource_slice.get("spec") or {}))
+    return first_errors(_resource_slice(spec_of(resource_slice)))
 
 
 def revalidate_resource_slice(new: Object, old: Object) -> list[FieldError]:
-    return first_errors(_resource_slice(new.get("spec") or {}, old["spec"]))
+    return first_errors(_resource_slice(spec_of(new), old["spec"]))
 
 
 def _resource_slice(spec: Object, before: Object | None = None) -> Errors:
@@ -68,7 +68,7 @@ def _resource_slice(spec: Object, before: Object | None = None) -> Errors:
 
 
 def validate_taint_rule(rule: Object) -> list[FieldError]:
-    return first_errors(_taint_rule(rule.get("spec") or {}))
+    return first_errors(_taint_rule(spec_of(rule)))
 
 
 def _taint_rule(spec: Object) -> Errors:
@@ -83,7 +83,7 @@ def _taint_rule(spec: Object) -> Errors:
 
 
 def validate_taint_rule_status(new: Object, _old: Object) -> list[FieldError]:
-    status = new.get("status") or {}
+    status = status_of(new)
     beyond = limited("status.conditions", status.get("conditions"), _RULE_CONDITIONS_MAX)
     return [*first_errors(standard_conditions(status)), *beyond]
 

@@ -3,7 +3,7 @@
 from kajitori.api.conversions.autoscaling import to_v2
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, path_segment_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.validation.checks import (
     Errors,
@@ -37,7 +37,7 @@ _SYSTEM_PRIORITIES = {"system-cluster-critical": 2_000_000_000, "system-node-cri
 
 
 def validate_autoscaler(autoscaler: Object) -> list[FieldError]:
-    return first_errors(_autoscaler(autoscaler.get("spec") or {}))
+    return first_errors(_autoscaler(spec_of(autoscaler)))
 
 
 def revalidate_autoscaler(new: Object, old: Object) -> list[FieldError]:
@@ -206,7 +206,7 @@ def _rules(path: str, rules: Object) -> Errors:
 
 
 def validate_disruption_budget(budget: Object) -> list[FieldError]:
-    return first_errors(_disruption_budget(budget.get("spec") or {}))
+    return first_errors(_disruption_budget(spec_of(budget)))
 
 
 def _disruption_budget(spec: Object) -> Errors:

@@ -23,7 +23,7 @@ from kajitori.api.formats import (
     subdomain_errors,
 )
 from kajitori.api.json_equality import KnownItems
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import (
     Errors,
@@ -47,7 +47,7 @@ _ENDPOINTS_MAX, _ADDRESSES_MAX, _PORTS_MAX = 1000, 100, 20_000
 
 
 def validate_service(service: Object) -> list[FieldError]:
-    return first_errors(chain(_service(service.get("spec") or {}), _annotated_source_ranges(service, {})))
+    return first_errors(chain(_service(spec_of(service)), _annotated_source_ranges(service, {})))
 
 
 def _service(spec: Object) -> Errors:
@@ -159,7 +159,7 @@ def _distinct_ports(spec: Object) -> Errors:
 
 def _annotated_source_ranges(service: Object, old: Object) -> Errors:
     """The annotation counts only without the field. A value that is already stored is not checked again."""
-    spec, text = service.get("spec") or {}, _source_ranges_annotation(service)
+    spec, text = spec_of(service), _source_ranges_annotation(service)
     if text is None or spec.get("loadBalancerSourceRanges"):
         return
     path = f"metadata.annotations[{ANNOTATION_SOURCE_RANGES}]"

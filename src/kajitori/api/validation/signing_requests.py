@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 from kajitori.api.validation.checks import Errors, one_of
 from kajitori.api.validation.signers import signer_name
 from kajitori.api.values import pem
@@ -29,7 +29,7 @@ def validate_signing_request(request: Object) -> list[FieldError]:
 
 def revalidate_signing_request(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. Values that were already invalid in `old` are accepted."""
-    spec, before = new.get("spec") or {}, old.get("spec") or {}
+    spec, before = spec_of(new), spec_of(old)
     return [
         *first_errors(_request(spec.get("request"))),
         *first_errors(_usages(spec.get("usages") or [], before.get("usages") or [])),
@@ -102,7 +102,7 @@ def _lifetime(seconds: int | None) -> Errors:
 
 
 def _conditions_of(request: Object) -> list[Object]:
-    return (request.get("status") or {}).get("conditions") or []
+    return status_of(request).get("conditions") or []
 
 
 def _types(conditions: list[Object]) -> list[str]:
@@ -130,7 +130,7 @@ def _conditions(conditions: list[Object], before: list[Object]) -> Errors:
 
 
 def _certificate_of(request: Object) -> str:
-    return (request.get("status") or {}).get("certificate") or ""
+    return status_of(request).get("certificate") or ""
 
 
 def _certificate(encoded: str, before: str, changes: bool) -> Errors:

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import ip_errors, is_ip, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.pod_phase import restarts_after
 from kajitori.api.objects.pods import may_restart_all
 from kajitori.api.selectors import label_key_errors
@@ -34,7 +34,7 @@ def counting(fields: Sequence[str], at_most: Sequence[tuple[str, str, str]] = ()
     name in errors). `collisions` says that `collisionCount` must not decrease."""
 
     def rule(new: Object, old: Object) -> list[FieldError]:
-        status, before = new.get("status") or {}, old.get("status") or {}
+        status, before = status_of(new), status_of(old)
         errors = [
             invalid(f"status.{field}", count, _NOT_NEGATIVE)
             for field in fields
@@ -142,7 +142,7 @@ def conditions(status: Object, path: str = "status") -> Errors:
 
 def validate_policy_status(new: Object, old: Object) -> list[FieldError]:
     """Checks the status of a validating admission policy: expression warnings and conditions."""
-    return first_errors(_policy_status(new.get("status") or {}))
+    return first_errors(_policy_status(status_of(new)))
 
 
 def _policy_status(status: Object) -> Errors:
@@ -158,7 +158,7 @@ def _policy_status(status: Object) -> Errors:
 
 
 def validate_budget_status(new: Object, old: Object) -> list[FieldError]:
-    return [*first_errors(conditions(new.get("status") or {})), *first_errors(_budget_counts(new, old))]
+    return [*first_errors(conditions(status_of(new))), *first_errors(_budget_counts(new, old))]
 
 
 _budget_counts = counting(("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"))
@@ -170,7 +170,7 @@ def nothing(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
-    return first_errors(_pod_status(new, new.get("status") or {}, old, old.get("status") or {}))
+    return first_errors(_pod_status(new, status_of(new), old, status_of(old)))
 
 
 def _pod_status(pod: Object, status: Object, old: Object, before: Object) -> Errors:
@@ -264,7 +264,7 @@ def validate_ingress_status(new: Object, old: Object) -> list[FieldError]:
 
 
 def _balancers(obj: Object) -> list[Object]:
-    return ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or []
+    return (status_of(obj).get("loadBalancer") or {}).get("ingress") or []
 
 
 def _points(new: Object, old: Object, *, modes: bool) -> Errors:
@@ -287,7 +287,7 @@ def _points(new: Object, old: Object, *, modes: bool) -> Errors:
 
 
 def validate_namespace_status(new: Object, old: Object) -> list[FieldError]:
-    phase, gone = (new.get("status") or {}).get("phase") or "", bool(new["metadata"].get("deletionTimestamp"))
+    phase, gone = status_of(new).get("phase") or "", bool(new["metadata"].get("deletionTimestamp"))
     if not gone and phase != "Active":
         return [invalid("status.Phase", phase, "may only be 'Active' if `deletionTimestamp` is empty")]
     if gone and phase != "Terminating":
@@ -298,13 +298,13 @@ def validate_namespace_status(new: Object, old: Object) -> list[FieldError]:
 def validate_api_service_status(new: Object, old: Object) -> list[FieldError]:
     return first_errors(
         unsupported(f"{at}.status", condition.get("status") or "", ("True", "False", "Unknown"))
-        for condition, at in each(new.get("status") or {}, "conditions", "status")
+        for condition, at in each(status_of(new), "conditions", "status")
         if condition.get("status") not in ("True", "False", "Unknown")
     )
 
 
 def validate_flow_status(new: Object, old: Object) -> list[FieldError]:
-    return first_errors(_flow_status(new.get("status") or {}))
+    return first_errors(_flow_status(status_of(new)))
 
 
 def _flow_status(status: Object) -> Errors:

@@ -2,7 +2,7 @@
 
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import (
@@ -93,7 +93,7 @@ def validate_storage_class_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_attachment(attachment: Object) -> list[FieldError]:
-    return first_errors(_attachment(attachment.get("spec") or {}, attachment.get("status") or {}))
+    return first_errors(_attachment(spec_of(attachment), status_of(attachment)))
 
 
 def _attachment(spec: Object, status: Object) -> Errors:
@@ -124,7 +124,7 @@ def _attachment(spec: Object, status: Object) -> Errors:
 
 
 def validate_csi_driver(driver: Object) -> list[FieldError]:
-    return first_errors(_csi_driver(driver.get("spec") or {}))
+    return first_errors(_csi_driver(spec_of(driver)))
 
 
 def _csi_driver(spec: Object) -> Errors:
@@ -157,7 +157,7 @@ def _csi_driver(spec: Object) -> Errors:
 
 
 def validate_csi_node(node: Object) -> list[FieldError]:
-    return first_errors(_csi_node(node.get("spec") or {}))
+    return first_errors(_csi_node(spec_of(node)))
 
 
 def _csi_node(spec: Object) -> Errors:

@@ -4,7 +4,7 @@ import re
 
 from kajitori.api.field_errors import FieldError, first_errors, invalid, required
 from kajitori.api.formats import dns_1035_errors, subdomain_errors
-from kajitori.api.meta import Object, condition_is
+from kajitori.api.meta import Object, condition_is, spec_of, status_of
 from kajitori.api.schema.internal_shapes import as_shown, list_as_shown
 from kajitori.api.validation.checks import IMMUTABLE, Errors
 from kajitori.api.validation.statuses import conditions
@@ -13,7 +13,7 @@ _RESOURCE_VERSION = re.compile("[1-9][0-9]*")
 
 
 def validate_migration(migration: Object) -> list[FieldError]:
-    wanted = (migration.get("spec") or {}).get("resource") or {}
+    wanted = spec_of(migration).get("resource") or {}
     errors = [] if wanted.get("resource") else [required("spec.resource.resource", "resource is required to be set")]
     for field, form in (("resource", dns_1035_errors), ("group", subdomain_errors)):
         if wanted.get(field) and (problems := form(wanted[field])):
@@ -22,7 +22,7 @@ def validate_migration(migration: Object) -> list[FieldError]:
 
 
 def validate_migration_update(new: Object, old: Object) -> list[FieldError]:
-    after, before = (as_shown("storagemigration.StorageVersionMigrationSpec", o.get("spec") or {}) for o in (new, old))
+    after, before = (as_shown("storagemigration.StorageVersionMigrationSpec", spec_of(o)) for o in (new, old))
     return [] if after == before else [invalid("spec", after, IMMUTABLE)]
 
 
@@ -31,8 +31,8 @@ def validate_migration_status(new: Object, old: Object) -> list[FieldError]:
 
 
 def _status(new: Object, old: Object) -> Errors:
-    status = new.get("status") or {}
-    version, before = status.get("resourceVersion") or "", (old.get("status") or {}).get("resourceVersion")
+    status = status_of(new)
+    version, before = status.get("resourceVersion") or "", status_of(old).get("resourceVersion")
     if version and not _RESOURCE_VERSION.fullmatch(version):
         yield invalid("status.resourceVersion", version, f"resource version is not well formed: {version}")
     yield from conditions(status)

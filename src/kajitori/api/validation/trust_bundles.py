@@ -1,7 +1,7 @@
 """Validates ClusterTrustBundles (KEP-3257)."""
 
 from kajitori.api.field_errors import FieldError, first_errors, invalid, too_long
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.validation.checks import Errors, must, same_as_before
 from kajitori.api.validation.signers import bundle_name_errors, signer_name
 from kajitori.api.values import pem
@@ -16,12 +16,12 @@ def validate_trust_bundle(bundle: Object) -> list[FieldError]:
 
 def revalidate_trust_bundle(new: Object, old: Object) -> list[FieldError]:
     """Certificates that an update leaves alone are not parsed again."""
-    signers = ((each.get("spec") or {}).get("signerName") or "" for each in (new, old))
+    signers = (spec_of(each).get("signerName") or "" for each in (new, old))
     return [*first_errors(_bundle(new, old["spec"].get("trustBundle"))), *same_as_before("spec.signerName", *signers)]
 
 
 def _bundle(bundle: Object, before: str | None) -> Errors:
-    spec = bundle.get("spec") or {}
+    spec = spec_of(bundle)
     signer, text = spec.get("signerName") or "", spec.get("trustBundle") or ""
     for field in ("generateName", "name"):
         if name := bundle["metadata"].get(field):

@@ -3,7 +3,7 @@
 from copy import deepcopy
 
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, annotations_of, status_of
 from kajitori.api.schema.internal_shapes import as_shown, difference
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import Errors, must, unsupported
@@ -101,10 +101,8 @@ def validate_claim_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def _claim_update(new: Object, old: Object) -> Errors:
-    status, spec, before = old.get("status") or {}, deepcopy(new["spec"]), old["spec"]
-    after_class, class_before = (
-        ((each["metadata"].get("annotations") or {}).get(ANNOTATION_STORAGE_CLASS)) for each in (new, old)
-    )
+    status, spec, before = status_of(old), deepcopy(new["spec"]), old["spec"]
+    after_class, class_before = ((annotations_of(each).get(ANNOTATION_STORAGE_CLASS)) for each in (new, old))
     if not before.get("volumeName") and spec.get("volumeName"):  # binding a claim is allowed, once
         before = {**before, "volumeName": spec["volumeName"]}
     if before.get("storageClassName") is None and spec.get("storageClassName") is not None:
@@ -141,7 +139,7 @@ def _size_update(new: Object, old: Object, status: Object) -> Errors:
 
 
 def validate_claim_status(new: Object, _old: Object) -> list[FieldError]:
-    return first_errors(_claim_status(new.get("status") or {}))
+    return first_errors(_claim_status(status_of(new)))
 
 
 def _claim_status(status: Object) -> Errors:

@@ -14,7 +14,7 @@ from kajitori.api.field_errors import (
     required,
 )
 from kajitori.api.formats import label_errors, subdomain_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.validation.checks import (
     Errors,
     annotations,
@@ -219,7 +219,7 @@ def _ephemeral(path: str, source: Object) -> Errors:
     yield from annotations(f"{at}.metadata.annotations", metadata.get("annotations"))
     yield from labels(f"{at}.metadata.labels", metadata.get("labels"))
     yield from only_labels_and_annotations(f"{at}.metadata", metadata)
-    yield from claim_spec(f"{at}.spec", template.get("spec") or {})
+    yield from claim_spec(f"{at}.spec", spec_of(template))
 
 
 def _image(path: str, source: Object) -> Errors:
@@ -336,11 +336,11 @@ def _data_source(path: str, source: Object | None) -> Errors:
 
 
 def validate_claim(claim: Object) -> list[FieldError]:
-    return first_errors(claim_spec("spec", claim.get("spec") or {}))
+    return first_errors(claim_spec("spec", spec_of(claim)))
 
 
 def validate_volume_of_cluster(volume: Object) -> list[FieldError]:
-    spec = volume.get("spec") or {}
+    spec = spec_of(volume)
     return [*first_errors(_volume_of_cluster(spec)), *first_errors(_mount_options(volume["metadata"], spec))]
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from kajitori.api.errors import StatusError
 from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, percent_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.schema.internal_shapes import as_shown
 from kajitori.api.selectors import LabelSelector, from_label_selector, label_key_errors, label_value_errors
 from kajitori.api.validation.checks import (
@@ -66,7 +66,7 @@ def labels_match(path: str, template: Object, selector: LabelSelector) -> Errors
 
 def runs_forever(path: str, template: Object, kind: str) -> Errors:
     """Checks that pods are always restarted and have no deadline, as these kinds require."""
-    spec = template.get("spec") or {}
+    spec = spec_of(template)
     yield from one_of(f"{path}.spec.restartPolicy", spec.get("restartPolicy"), ("Always",))
     if spec.get("activeDeadlineSeconds") is not None:
         detail = f"activeDeadlineSeconds in {kind} is not Supported"
@@ -94,7 +94,7 @@ def _replicated_template(spec: Object) -> Errors:
 
 
 def validate_deployment(deployment: Object) -> list[FieldError]:
-    return first_errors(_deployment(deployment.get("spec") or {}))
+    return first_errors(_deployment(spec_of(deployment)))
 
 
 def revalidate_deployment(new: Object, old: Object) -> list[FieldError]:
@@ -151,7 +151,7 @@ def _is_zero(amount: int | str) -> bool:
 
 
 def validate_replica_set(replica_set: Object) -> list[FieldError]:
-    return first_errors(_replica_set(replica_set.get("spec") or {}))
+    return first_errors(_replica_set(spec_of(replica_set)))
 
 
 def revalidate_replica_set(new: Object, old: Object) -> list[FieldError]:
@@ -166,7 +166,7 @@ def _replica_set(spec: Object) -> Errors:
 
 
 def validate_replication_controller(controller: Object) -> list[FieldError]:
-    return first_errors(_replication_controller(controller.get("spec") or {}))
+    return first_errors(_replication_controller(spec_of(controller)))
 
 
 def _replication_controller(spec: Object) -> Errors:
@@ -187,7 +187,7 @@ def _replication_controller(spec: Object) -> Errors:
 
 
 def validate_daemon_set(daemon_set: Object) -> list[FieldError]:
-    return first_errors(_daemon_set(daemon_set.get("spec") or {}))
+    return first_errors(_daemon_set(spec_of(daemon_set)))
 
 
 def _daemon_set(spec: Object) -> Errors:
@@ -223,13 +223,13 @@ def _daemon_set_strategy(path: str, strategy: Object) -> Errors:
 
 
 def validate_stateful_set(stateful_set: Object) -> list[FieldError]:
-    return first_errors(_stateful_set(stateful_set.get("spec") or {}))
+    return first_errors(_stateful_set(spec_of(stateful_set)))
 
 
 def revalidate_stateful_set(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. The claims and the service name cannot change, so they are not checked again. An invalid pod
     template is accepted if the old one was invalid, too."""
-    spec, before = new.get("spec") or {}, old.get("spec") or {}
+    spec, before = spec_of(new), spec_of(old)
     errors = first_errors(_stateful_set(spec, changes=True))
     if errors and any(_stateful_set(before, changes=True)):
         return first_errors(_stateful_set(spec, changes=True, pods=False))
@@ -250,7 +250,7 @@ def _stateful_set(spec: Object, *, changes: bool = False, pods: bool = True) -> 
     yield from not_negative("spec.ordinals.start", (spec.get("ordinals") or {}).get("start"))
     if not changes:
         for claim, path in each(spec, "volumeClaimTemplates", "spec"):
-            yield from claim_spec(f"{path}.spec", claim.get("spec") or {})
+            yield from claim_spec(f"{path}.spec", spec_of(claim))
         yield from when_given("spec.serviceName", spec.get("serviceName"), label_errors)
     yield from _selector(spec, "statefulset")
     selector, template = parsed_selector(spec.get("selector")), spec.get("template") or {}
@@ -269,7 +269,7 @@ def _stateful_set(spec: Object, *, changes: bool = False, pods: bool = True) -> 
 def _with_claims(template: Object, claims: Iterable[Object]) -> Object:
     """The template with a volume for each claim, as in the actual pods. A claim replaces a volume of the same name."""
     names = dict.fromkeys((claim.get("metadata") or {}).get("name") or "" for claim in claims)
-    spec = template.get("spec") or {}
+    spec = spec_of(template)
     claimed = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in names]
     declared = [volume for volume in spec.get("volumes") or () if volume.get("name", "") not in names]
     return {**template, "spec": {**spec, "volumes": claimed + declared}}

@@ -4,7 +4,7 @@ accounts."""
 from collections.abc import Iterator
 from typing import Any
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.schema.string_formats import known_format
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.well_known import ANNOTATION_MOUNTABLE_SECRETS, SECRET_TLS
@@ -70,7 +70,7 @@ def static_name_warnings(new: Object, old: Object | None) -> list[str]:
 
 
 def resource_slice_warnings(new: Object, old: Object | None) -> list[str]:
-    driver = (new.get("spec") or {}).get("driver") or ""
+    driver = spec_of(new).get("driver") or ""
     if driver == driver.lower():
         return []
     return [f'spec.driver: driver names should be lowercase; "{driver}" contains uppercase characters']

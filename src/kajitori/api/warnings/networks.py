@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, labels_of, spec_of
 from kajitori.api.warnings.addresses import address_warnings, cidr_warnings
 from kajitori.api.well_known import (
     ANNOTATION_INGRESS_CLASS,
@@ -24,7 +24,7 @@ def service_warnings(new: Object, old: Object | None) -> list[str]:
 
 
 def _service(service: Object) -> Iterator[str]:  # noqa: C901
-    spec = service.get("spec") or {}
+    spec = spec_of(service)
     kind, external = spec.get("type"), spec.get("externalIPs") or ()
     headless = kind == "ClusterIP" and spec.get("clusterIP") == "None"
     if ANNOTATION_TOPOLOGY_HINTS in (service["metadata"].get("annotations") or ()):
@@ -83,12 +83,12 @@ def endpoint_slice_warnings(new: Object, old: Object | None) -> list[str]:
 def _is_managed(obj: Object, label: str, controllers: tuple[str, ...]) -> bool:
     """Whether one of our own controllers wrote the object. These write canonical addresses, so there is nothing to
     check."""
-    return (obj["metadata"].get("labels") or {}).get(label) in controllers
+    return labels_of(obj).get(label) in controllers
 
 
 def ingress_warnings(new: Object, old: Object | None) -> list[str]:
     annotated = ANNOTATION_INGRESS_CLASS in (new["metadata"].get("annotations") or ())
-    if old is not None or not annotated or (new.get("spec") or {}).get("ingressClassName") is not None:
+    if old is not None or not annotated or spec_of(new).get("ingressClassName") is not None:
         return []
     return [f"annotation \"{ANNOTATION_INGRESS_CLASS}\" is deprecated, please use 'spec.ingressClassName' instead"]
 
@@ -97,7 +97,7 @@ def network_policy_warnings(new: Object, old: Object | None) -> list[str]:
     return [
         text
         for direction, peers in (("ingress", "from"), ("egress", "to"))
-        for i, rule in enumerate((new.get("spec") or {}).get(direction) or ())
+        for i, rule in enumerate(spec_of(new).get(direction) or ())
         for j, peer in enumerate(rule.get(peers) or ())
         if (block := peer.get("ipBlock"))
         for text in _block(f"spec.{direction}[{i}].{peers}[{j}].ipBlock", block)
@@ -111,7 +111,7 @@ def _block(at: str, block: Object) -> Iterator[str]:
 
 
 def node_warnings(new: Object, old: Object | None) -> list[str]:
-    spec = new.get("spec") or {}
+    spec = spec_of(new)
     found = []
     if spec.get("configSource") is not None:
         found.append("spec.configSource: the feature is removed")

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from kajitori.api.formats import label_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.objects.pods import profile_of_annotation
 from kajitori.api.warnings.addresses import address_warnings
 from kajitori.api.warnings.mounted_paths import overlapping_paths
@@ -42,7 +42,7 @@ def pod_warnings(new: Object, old: Object | None) -> list[str]:
 def template_warnings(path: str, template: Object) -> Iterator[str]:  # noqa: C901
     """Warnings about a pod template at `path`. For a pod, `path` is empty."""
     prefix = f"{path}." if path else ""
-    at, spec = f"{prefix}spec", template.get("spec") or {}
+    at, spec = f"{prefix}spec", spec_of(template)
     annotations = (template.get("metadata") or {}).get("annotations") or {}
     if not spec.keys().isdisjoint(("nodeSelector", "affinity", "topologySpreadConstraints")):
         yield from _placement(at, spec)
@@ -106,7 +106,7 @@ def _volume(at: str, volume: Object) -> Iterator[str]:
         if kind in GONE:
             yield gone(at, kind)
     if claim := (volume.get("ephemeral") or {}).get("volumeClaimTemplate"):
-        yield from claim_spec_warnings(f"{at}.ephemeral.volumeClaimTemplate.spec", claim.get("spec") or {})
+        yield from claim_spec_warnings(f"{at}.ephemeral.volumeClaimTemplate.spec", spec_of(claim))
 
 
 def _repeated(at: str, spec: Object) -> Iterator[str]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.values import quantity
 from kajitori.api.warnings.placement import deprecated_label, selector_warnings, term_warnings
 from kajitori.api.well_known import ANNOTATION_MOUNT_OPTIONS, ANNOTATION_STORAGE_CLASS
@@ -52,7 +52,7 @@ def claim_warnings(new: Object, old: Object | None) -> list[str]:
     found = []
     if ANNOTATION_STORAGE_CLASS in (new["metadata"].get("annotations") or ()):
         found.append(f"metadata.annotations[{ANNOTATION_STORAGE_CLASS}]: {_CLASS_GONE}")
-    return [*found, *claim_spec_warnings("spec", new.get("spec") or {})]
+    return [*found, *claim_spec_warnings("spec", spec_of(new))]
 
 
 def volume_warnings(new: Object, old: Object | None) -> list[str]:
@@ -61,7 +61,7 @@ def volume_warnings(new: Object, old: Object | None) -> list[str]:
 
 
 def _volume_warnings(volume: Object) -> Iterator[str]:
-    annotations, spec = volume["metadata"].get("annotations") or (), volume.get("spec") or {}
+    annotations, spec = volume["metadata"].get("annotations") or (), spec_of(volume)
     for key, why in _VOLUME_ANNOTATIONS.items():
         if key in annotations:
             yield f"metadata.annotations[{key}]: {why}"
@@ -99,9 +99,9 @@ _TOKENS = (
 
 def driver_warnings(new: Object, old: Object | None) -> list[str]:
     """Warnings about a CSIDriver."""
-    spec = new.get("spec") or {}
+    spec = spec_of(new)
     asked = spec.get("tokenRequests") or []
-    before = ((old.get("spec") or {}).get("tokenRequests") or []) if old is not None else None
+    before = (spec_of(old).get("tokenRequests") or []) if old is not None else None
     if not enabled("CSIServiceAccountTokenSecrets"):
         return []
     return [_TOKENS] if asked and asked != before and spec.get("serviceAccountTokenInSecrets") is None else []

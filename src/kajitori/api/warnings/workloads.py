@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 
 from kajitori.api.formats import label_errors
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.warnings.pod_specs import template_warnings
 from kajitori.api.warnings.volumes import claim_spec_warnings
 
@@ -32,10 +32,10 @@ def pod_template_warnings(new: Object, old: Object | None) -> list[str]:
 
 
 def stateful_set_warnings(new: Object, old: Object | None) -> list[str]:
-    found, spec = workload_warnings(new, old), new.get("spec") or {}
+    found, spec = workload_warnings(new, old), spec_of(new)
     suffix = "" if old is None else ".Spec"
     for index, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
-        found += claim_spec_warnings(f"spec.volumeClaimTemplates[{index}]{suffix}", claim.get("spec") or {})
+        found += claim_spec_warnings(f"spec.volumeClaimTemplates[{index}]{suffix}", spec_of(claim))
     if (spec.get("revisionHistoryLimit") or 0) < 0:
         found.append(
             "spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended"
@@ -46,14 +46,14 @@ def stateful_set_warnings(new: Object, old: Object | None) -> list[str]:
 def job_warnings(new: Object, old: Object | None) -> list[str]:
     found = _name(new, old)
     if _spec_changed(new, old):
-        found += _job_spec("spec", new.get("spec") or {})
+        found += _job_spec("spec", spec_of(new))
     return found
 
 
 def cron_job_warnings(new: Object, old: Object | None) -> list[str]:
-    found, spec = _name(new, old), new.get("spec") or {}
+    found, spec = _name(new, old), spec_of(new)
     if _spec_changed(new, old):
-        found += _job_spec("spec.jobTemplate.spec", (spec.get("jobTemplate") or {}).get("spec") or {})
+        found += _job_spec("spec.jobTemplate.spec", spec_of(spec.get("jobTemplate") or {}))
     if old is not None and "TZ" in (spec.get("schedule") or ""):
         found.append(
             "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see "
@@ -73,7 +73,7 @@ def _job_spec(path: str, spec: Object) -> Iterator[str]:
 
 
 def _template(obj: Object) -> Object:
-    found: Object = (obj.get("spec") or {}).get("template") or {}
+    found: Object = spec_of(obj).get("template") or {}
     return found
 
 

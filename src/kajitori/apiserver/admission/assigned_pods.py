@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.meta import Object, labels_of, name_of, status_of
 from kajitori.api.objects.pods import amount, node_name, pod_requests
 from kajitori.api.well_known import LABEL_OS, LABEL_REGION, LABEL_ZONE
 from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, rejection, subject
@@ -54,7 +54,7 @@ class NodeDeclaredFeatureValidator(Plugin):
         needed = list(_features_of_resize(subject(request)["spec"], request.old["spec"]))
         if not needed or (node := _node_of_resize(self._objects, request)) is None:
             return
-        declared = (node.get("status") or {}).get("declaredFeatures") or ()
+        declared = status_of(node).get("declaredFeatures") or ()
         if missing := ", ".join(feature for feature in needed if feature not in declared):
             why = f'pod update requires features {missing} which are not available on node "{name_of(node)}"'
             raise rejection(request, why)
@@ -99,7 +99,7 @@ class PodResizeValidator(Plugin):
         if (system := labels_of(node).get(LABEL_OS, "linux")) != "linux":
             why = f'pod resize is only supported on linux nodes, node "{name}" is "{system}"'
             raise rejection(request, why, cause="UnsupportedPlatform")
-        if too_much := "; ".join(_too_much(pod, (node.get("status") or {}).get("allocatable") or {})):
+        if too_much := "; ".join(_too_much(pod, status_of(node).get("allocatable") or {})):
             why = f"node didn't have enough allocatable resources: {too_much}"
             raise rejection(request, why, cause="NodeCapacity")
 

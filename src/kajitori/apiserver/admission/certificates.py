@@ -5,7 +5,7 @@ import base64
 import binascii
 from typing import TYPE_CHECKING
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.well_known import SIGNER_CLIENT
 from kajitori.apiserver.admission.plugin import Plugin, rejection, subject
 from kajitori.apiserver.authz.escalation import only_for_collection
@@ -50,7 +50,7 @@ class CertificateSigning(Plugin):
     async def validate(self, request: AdmissionRequest) -> None:
         if request.subresource != "status" or request.old is None:
             return
-        new, old = (obj.get("status") or {} for obj in (subject(request), request.old))
+        new, old = (status_of(obj) for obj in (subject(request), request.old))
         if new.get("certificate") == old.get("certificate") and new.get("conditions") == old.get("conditions"):
             return
         signer = request.old["spec"].get("signerName", "")

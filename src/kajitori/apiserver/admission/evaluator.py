@@ -19,7 +19,7 @@ from kajitori.api.expressions.declarations import (
     REQUEST_RESOURCE,
 )
 from kajitori.api.expressions.evaluation import Evaluation, Outcome
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of, status_of
 from kajitori.apiserver.admission.evaluation_context import EvaluationContext
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.apiserver.requests.interfaces import decided as verdict_of
@@ -101,7 +101,7 @@ def _shown(namespace: Object | None) -> Object | None:
         return None
     metadata = namespace["metadata"]
     kept = {name: metadata[name] for name in _NAMESPACE_METADATA if name in metadata}
-    return {"metadata": kept, "spec": namespace.get("spec") or {}, "status": namespace.get("status") or {}}
+    return {"metadata": kept, "spec": spec_of(namespace), "status": status_of(namespace)}
 
 
 def _query(inputs: EvaluationContext) -> Query:

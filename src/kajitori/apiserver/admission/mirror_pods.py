@@ -3,13 +3,13 @@
 Source: "Create static Pods", and the admission controllers reference, "NodeRestriction" and "ServiceAccount".
 """
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects.pod_references import kinds_named
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 
 
 def is_mirror(pod: Object) -> bool:
-    return ANNOTATION_MIRROR_POD in (pod["metadata"].get("annotations") or {})
+    return ANNOTATION_MIRROR_POD in annotations_of(pod)
 
 
 def names_secrets(pod: Object) -> bool:

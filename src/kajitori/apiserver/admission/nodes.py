@@ -5,7 +5,7 @@ from functools import partial
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, annotations_of, labels_of, name_of, uid_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, spec_of, status_of, uid_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.api.objects.pod_references import kind_referenced
@@ -225,7 +225,7 @@ class NodeRestriction(Plugin):
         given += [label for label in labels_of(old) if is_restricted(label)]
         if given:
             raise rejection(request, f'node "{node}" must not delete itself while it has {", ".join(sorted(given))}')
-        if not (old.get("spec") or {}).get("unschedulable"):
+        if not spec_of(old).get("unschedulable"):
             raise rejection(request, f'node "{node}" must be cordoned before it deletes itself')
 
     def _lease(self, request: AdmissionRequest, node: str) -> None:
@@ -324,7 +324,7 @@ _UNCOMPARED_OF_CLAIM = ("managedFields", "resourceVersion")
 def _beside_growth(claim: Object) -> Object:
     """A claim without the fields that its node may write. Empty values count as absent."""
     metadata = {k: v for k, v in claim["metadata"].items() if k not in _UNCOMPARED_OF_CLAIM and v}
-    status = {k: v for k, v in (claim.get("status") or {}).items() if k not in _GROWTH and v}
+    status = {k: v for k, v in status_of(claim).items() if k not in _GROWTH and v}
     return {"metadata": metadata, "spec": claim["spec"], "status": status}
 
 
@@ -335,11 +335,11 @@ def _changed_restricted(new: Object, old: Object) -> list[str]:
 
 
 def _claims(pod: Object) -> list[Object]:
-    return (pod.get("status") or {}).get("resourceClaimStatuses") or []
+    return status_of(pod).get("resourceClaimStatuses") or []
 
 
 def _extended(pod: Object) -> tuple[str, list[Object]] | None:
-    found = (pod.get("status") or {}).get("extendedResourceClaimStatus")
+    found = status_of(pod).get("extendedResourceClaimStatus")
     return None if found is None else (found.get("resourceClaimName", ""), found.get("requestMappings") or [])
 
 
@@ -348,4 +348,4 @@ def _owners(obj: Object) -> list[Object]:
 
 
 def _taints(node: Object) -> list[Object]:
-    return (node.get("spec") or {}).get("taints") or []
+    return spec_of(node).get("taints") or []

@@ -2,7 +2,7 @@
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.pod_groups import FINALIZER, POD_GROUP, WORKLOAD
-from kajitori.api.meta import Object, is_deleting
+from kajitori.api.meta import Object, is_deleting, spec_of
 from kajitori.apiserver.admission.plugin import Plugin, RestsOn, kind_of, rejection, subject
 from kajitori.apiserver.admission.pod_templates import SPECS, spec_at
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
@@ -33,7 +33,7 @@ class PodGroupWorkloadExists(Plugin):
     async def validate(self, request: AdmissionRequest) -> None:
         if request.operation is not Operation.CREATE or request.subresource:
             return
-        spec = subject(request).get("spec") or {}
+        spec = spec_of(subject(request))
         reference = spec.get("workloadRef") or (spec.get("podGroupTemplateRef") or {}).get("workload")
         if reference and (problem := await self._problem(reference, request.namespace)):
             raise rejection(request, f"PodGroup rejected: {problem}")

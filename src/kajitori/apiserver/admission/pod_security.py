@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of
 from kajitori.api.well_known import LABEL_POD_SECURITY_PREFIX
 from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, rejection, subject
@@ -203,4 +203,4 @@ def _matters(new: Object, old: Object) -> bool:
     """Whether an update changes parts of a pod that the standards check."""
     if new["spec"] != old["spec"]:
         return True
-    return (new["metadata"].get("annotations") or {}) != (old["metadata"].get("annotations") or {})
+    return annotations_of(new) != annotations_of(old)

@@ -10,7 +10,7 @@ from typing import Generic, TypeVar
 
 import orjson
 
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, spec_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.matching import Criteria
@@ -56,7 +56,7 @@ class Policy(Generic[T]):
 
     def __init__(self, document: Object, criteria: Criteria, compile: Callable[[Object], T]) -> None:
         self.name = name_of(document)
-        self.spec: Object = document.get("spec") or {}
+        self.spec: Object = spec_of(document)
         self.criteria = criteria
         self.bindings: list[Binding] = []
         self._compile = compile
@@ -123,7 +123,7 @@ class PolicySource(Generic[T]):
         before = self._policies.get(name_of(document))
         if before is not None and before.spec == document.get("spec"):
             return  # only status or metadata changed, so the compiled policy stays valid
-        constraints = (document.get("spec") or {}).get("matchConstraints") or {}
+        constraints = spec_of(document).get("matchConstraints") or {}
         criteria = Criteria(constraints, "resourceRules", self._equivalents)
         self._policies[name_of(document)] = Policy(document, criteria, self._compile)
 
@@ -133,7 +133,7 @@ class PolicySource(Generic[T]):
             self._bindings.pop(name_of(document), None)
             self._forget_metrics(policy_binding=name_of(document))
             return
-        spec = document.get("spec") or {}
+        spec = spec_of(document)
         match = spec.get("matchResources")
         criteria = Criteria(match, "resourceRules", self._equivalents) if match is not None else None
         self._bindings[name_of(document)] = Binding(name_of(document), spec, criteria)

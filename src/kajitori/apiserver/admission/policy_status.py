@@ -4,7 +4,7 @@ import asyncio
 import logging
 
 from kajitori.api.errors import NotFound, StatusError
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.registry import Registry
 from kajitori.apiserver.admission.validating_policies import POLICIES
 from kajitori.apiserver.requests.interfaces import Objects
@@ -61,7 +61,7 @@ class PolicyStatus:
         }
         try:
             await self._objects.update(
-                POLICIES, name, "", lambda found: {**found, "status": {**(found.get("status") or {}), **checked}}
+                POLICIES, name, "", lambda found: {**found, "status": {**status_of(found), **checked}}
             )
         except NotFound:
             return
@@ -73,4 +73,4 @@ class PolicyStatus:
 
 def _is_due(policy: Object) -> bool:
     generation = policy["metadata"].get("generation", 0)
-    return bool(generation > (policy.get("status") or {}).get("observedGeneration", 0))
+    return bool(generation > status_of(policy).get("observedGeneration", 0))

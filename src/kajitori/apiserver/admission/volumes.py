@@ -1,7 +1,7 @@
 """Plugins for storage: protection of volumes in use, and expansion of claims."""
 
 from kajitori.api.kinds import storage
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import Object, annotations_of, status_of
 from kajitori.api.values import quantity
 from kajitori.api.well_known import (
     ANNOTATION_STORAGE_CLASS,
@@ -56,7 +56,7 @@ class PersistentVolumeClaimResize(Plugin):
         claim, before = subject(request), request.old
         if quantity.compare(_requested(claim), _requested(before)) <= 0:
             return
-        if (before.get("status") or {}).get("phase") != "Bound":
+        if status_of(before).get("phase") != "Bound":
             raise rejection(request, "Only bound persistent volume claims can be expanded")
         name = class_of(claim)
         found = self._objects.cached(storage.STORAGE_CLASS, name) if name and name == class_of(before) else None

@@ -13,7 +13,16 @@ from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.kinds import core, discovery
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.kinds.apiregistration import API_SERVICE
-from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition, uid_of
+from kajitori.api.meta import (
+    Object,
+    condition_is,
+    condition_of,
+    labels_of,
+    name_of,
+    namespace_of,
+    set_condition,
+    uid_of,
+)
 from kajitori.api.registry import Registry
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import LABEL_SERVICE_NAME
@@ -287,4 +296,4 @@ def _has_condition(service: Object, condition: Object) -> bool:
 
 
 def _service_of_slice(endpoint_slice: Object) -> str:
-    return str((endpoint_slice["metadata"].get("labels") or {}).get(LABEL_SERVICE_NAME) or "")
+    return str(labels_of(endpoint_slice).get(LABEL_SERVICE_NAME) or "")

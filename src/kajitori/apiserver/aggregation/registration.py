@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from kajitori.api.kinds.apiregistration import API_SERVICE
-from kajitori.api.meta import Object, is_deleting
+from kajitori.api.meta import Object, is_deleting, labels_of
 from kajitori.apiserver.aggregation.priorities import (
     ALWAYS,
     MANAGED,
@@ -83,4 +83,4 @@ def plan(wanted: Mapping[str, Object], current: Mapping[str, Object], managed: s
 
 
 def _label(service: Object) -> str:
-    return str((service["metadata"].get("labels") or {}).get(MANAGED) or "")
+    return str(labels_of(service).get(MANAGED) or "")

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, forbidden
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, spec_of, status_of
 from kajitori.api.objects.resource_claims import device_identity
 from kajitori.apiserver.authn.service_accounts import NODE_NAME
 from kajitori.apiserver.authz.impersonation_modes import account_name
@@ -48,7 +48,7 @@ class TemplateHooks(_AdminAccess):
     kind = "ResourceClaimTemplate"
 
     async def before_create(self, obj: Object, context: WriteContext) -> None:
-        await self._check(obj, _asked_for(obj["spec"].get("spec") or {}))
+        await self._check(obj, _asked_for(spec_of(obj["spec"])))
 
 
 class ClaimHooks(_AdminAccess):
@@ -64,14 +64,14 @@ class ClaimHooks(_AdminAccess):
     async def before_update(self, new: Object, old: Object, context: WriteContext) -> None:
         if context.subresource != "status":
             return
-        after, before = new.get("status") or {}, old.get("status") or {}
+        after, before = status_of(new), status_of(old)
         if not any(_given(before)):
             await self._check(new, _given(after))
 
     async def authorize_update(self, new: Object, old: Object, context: WriteContext) -> None:
         if context.subresource != "status" or not enabled("DRAResourceClaimGranularStatusAuthorization"):
             return
-        after, before = new.get("status") or {}, old.get("status") or {}
+        after, before = status_of(new), status_of(old)
         errors = [*await self._binding(context, after, before), *await self._devices(new, context, after, before)]
         if errors:
             raise self._invalid(new, errors)

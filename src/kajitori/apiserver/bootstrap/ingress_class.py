@@ -4,7 +4,7 @@ from contextlib import suppress
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.networking import INGRESS_CLASS
-from kajitori.api.meta import Object, annotations_of, name_of
+from kajitori.api.meta import Object, annotations_of, name_of, spec_of
 from kajitori.api.objects.ingresses import CONTROLLER
 from kajitori.api.well_known import ANNOTATION_DEFAULT_INGRESS_CLASS
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
@@ -43,7 +43,7 @@ class IngressClassHooks(RestHooks):
 
 
 def _is_foreign(ingress_class: Object) -> bool:
-    return (ingress_class.get("spec") or {}).get("controller") != CONTROLLER
+    return spec_of(ingress_class).get("controller") != CONTROLLER
 
 
 def _yield_default(own: Object, other: str) -> Object:

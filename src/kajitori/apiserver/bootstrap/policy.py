@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 
 from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import rbac
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import Object, annotations_of, labels_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.aggregation import aggregate
 from kajitori.apiserver.authz.rules import Rule, rules_of, uncovered
@@ -241,8 +241,8 @@ def reconciled(found: Object, wanted: Object) -> Object:
             after["aggregationRule"] = wanted["aggregationRule"]
     elif missing_rules := list(_missing(rules_of(found), wanted.get("rules") or ())):
         after["rules"] = [*(found.get("rules") or ()), *missing_rules]
-    labels = {**(found["metadata"].get("labels") or {}), **wanted["metadata"]["labels"]}
-    if labels != (found["metadata"].get("labels") or {}):
+    labels = {**labels_of(found), **wanted["metadata"]["labels"]}
+    if labels != labels_of(found):
         after["metadata"] = {**found["metadata"], "labels": labels}
     return found if after == found else after
 

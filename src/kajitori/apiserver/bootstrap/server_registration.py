@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds import core
 from kajitori.api.kinds.coordination import LEASE
-from kajitori.api.meta import Object, annotations_of, name_of, namespace_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of
 from kajitori.api.times import micro_timestamp, parse_timestamp
 from kajitori.api.well_known import LABEL_HOSTNAME
 from kajitori.apiserver.bootstrap.apply import content, ensure
@@ -233,7 +233,7 @@ class ServerRegistration:
         """Delete the leases of servers that have not come back."""
         since_s = self._clock.monotonic() - GONE_S
         for lease in list(self._objects.cached_list(LEASE, NAMESPACE)):
-            is_identity = (lease["metadata"].get("labels") or {}).get(IDENTITY_LABEL) == IDENTITY
+            is_identity = labels_of(lease).get(IDENTITY_LABEL) == IDENTITY
             is_renewed = self._renewed.get(name_of(lease), -math.inf) > since_s
             if is_identity and not is_renewed and has_expired(lease, self._clock.now()):
                 try:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from kajitori.api.kinds import core
 from kajitori.api.kinds.coordination import LEASE
-from kajitori.api.meta import Object, condition_is, labels_of
+from kajitori.api.meta import Object, condition_is, labels_of, spec_of
 from kajitori.api.objects.machines import NODE_IS_ALIVE, OF_FIRST_MACHINE, machine_addresses
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
@@ -52,6 +52,6 @@ def _is_on_a_server(objects: Objects, node: Object) -> bool:
 
 def _is_renewed(lease: Object | None, now_s: float) -> bool:
     """A kubelet that is not Ready still renews its lease."""
-    spec = (lease or {}).get("spec") or {}
+    spec = spec_of(lease or {})
     renewed = spec.get("renewTime")
     return bool(renewed) and abs(now_s - parse_timestamp(str(renewed))) < (spec.get("leaseDurationSeconds") or _LEASE_S)

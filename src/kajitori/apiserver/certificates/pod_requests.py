@@ -4,7 +4,7 @@ they cannot be turned off."""
 from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, forbidden, invalid
 from kajitori.api.kinds.certificates import POD_CERTIFICATE_REQUEST
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.go_text import quoted
 from kajitori.apiserver.certificates.permissions import may_for_signer
@@ -21,8 +21,8 @@ class PodCertificateHooks(RestHooks):
         self._clock = clock
 
     async def before_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        status, signer = new.get("status") or {}, old["spec"]["signerName"]
-        if status == (old.get("status") or {}):
+        status, signer = status_of(new), old["spec"]["signerName"]
+        if status == status_of(old):
             return
         if (begin := status.get("notBefore")) and abs(parse_timestamp(begin) - self._clock.now()) >= _SKEW_MAX_S:
             detail = "must be set to within 5 minutes of kube-apiserver's current time"

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable
 from cryptography import x509
 
 from kajitori.api.formats import subdomain_errors
-from kajitori.api.meta import Object, annotations_of, labels_of, name_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, status_of
 from kajitori.api.objects.machines import machine_addresses
 from kajitori.api.well_known import LABEL_HOSTNAME, LABEL_ROLE_CONTROL_PLANE
 from kajitori.apiserver.authn.pki import names_of
@@ -55,4 +55,4 @@ def _text(name: x509.GeneralName) -> str:
 
 def _listed(node: Object) -> Iterable[str]:
     """The addresses that a node calls its own."""
-    return (entry["address"] for entry in (node.get("status") or {}).get("addresses") or ())
+    return (entry["address"] for entry in status_of(node).get("addresses") or ())

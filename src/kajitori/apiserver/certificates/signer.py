@@ -16,7 +16,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID, ObjectIdentifier
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import certificates, core
 from kajitori.api.kinds.coordination import LEASE
-from kajitori.api.meta import Object, annotations_of, condition_is, name_of, set_condition
+from kajitori.api.meta import Object, annotations_of, condition_is, name_of, set_condition, status_of
 from kajitori.api.objects.machines import SEEN_AT
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import SIGNER_CLIENT, SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING
@@ -170,7 +170,7 @@ class CertificateSigner:
     def _signed(self, request: Object) -> Object:
         if _is_settled(request):
             return request
-        spec, status = request["spec"], dict(request.get("status") or {})
+        spec, status = request["spec"], dict(status_of(request))
         now_s = self._clock.now()
         parsed = _parsed(spec)
         try:
@@ -214,7 +214,7 @@ class CertificateSigner:
     def _decided(self, request: Object, kind: str, reason: str, message: str) -> Object:
         if _is_settled(request) or condition_is(request, "Approved"):
             return request
-        status = dict(request.get("status") or {})
+        status = dict(status_of(request))
         conditions = status["conditions"] = list(status.get("conditions") or ())
         now = timestamp(self._clock.now())
         decision = {"type": kind, "status": "True", "reason": reason, "message": message}
@@ -229,7 +229,7 @@ def _requester(spec: Object) -> User:
 
 def _is_settled(request: Object) -> bool:
     """Whether nothing is left to do. Another server or a person may have done it since this one checked."""
-    has_certificate = bool((request.get("status") or {}).get("certificate"))
+    has_certificate = bool(status_of(request).get("certificate"))
     return has_certificate or condition_is(request, "Denied") or condition_is(request, "Failed")
 
 

@@ -6,7 +6,7 @@ CRD of the group uses is not accepted. The CRD keeps its earlier name, and is st
 
 from collections.abc import Iterable
 
-from kajitori.api.meta import Object, set_condition
+from kajitori.api.meta import Object, set_condition, status_of
 from kajitori.api.validation.custom_resources import approval, invalid_ca_bundle
 
 _NAMES = (
@@ -29,7 +29,7 @@ _ESTABLISHED = {
 
 def next_status(definition: Object, all_definitions: Iterable[Object], now: str) -> Object:
     """The status that the CRD should have. `all_definitions` may include this one as stored."""
-    before = definition.get("status") or {}
+    before = status_of(definition)
     conditions = [dict(condition) for condition in before.get("conditions") or ()]
     accepted, names = _accept(definition, all_definitions)
     set_condition(conditions, {"type": "NamesAccepted", **names}, now)
@@ -50,7 +50,7 @@ def next_status(definition: Object, all_definitions: Iterable[Object], now: str)
 def _accept(definition: Object, all_definitions: Iterable[Object]) -> tuple[Object, Object]:
     """The accepted names, and the status, reason and message of the condition NamesAccepted."""
     group, asked = definition["spec"]["group"], definition["spec"]["names"]
-    had: Object = (definition.get("status") or {}).get("acceptedNames") or {}
+    had: Object = status_of(definition).get("acceptedNames") or {}
     taken_resources, taken_kinds = _taken(group, all_definitions)
     accepted, problem = {**had}, None
     for field, reason in _NAMES:
@@ -74,7 +74,7 @@ def _taken(group: str, definitions: Iterable[Object]) -> tuple[set[str], set[str
     kinds: set[str] = set()
     for definition in definitions:
         if definition["spec"]["group"] == group:
-            names = (definition.get("status") or {}).get("acceptedNames") or {}
+            names = status_of(definition).get("acceptedNames") or {}
             for field in _RESOURCES:
                 resources.update(_values(names, field))
             kinds.update(_values(names, "kind"), _values(names, "listKind"))

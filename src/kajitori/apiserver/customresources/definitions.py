@@ -20,6 +20,7 @@ from kajitori.api.meta import (
     name_of,
     namespace_of,
     set_condition,
+    status_of,
     uid_of,
 )
 from kajitori.api.patch import reset_fields
@@ -216,7 +217,7 @@ class CustomResourceDefinitions(RestHooks):
     def _serve(self, definition: Object) -> None:
         name = name_of(definition)
         established = condition_is(definition, "Established")
-        names = (definition.get("status") or {}).get("acceptedNames")
+        names = status_of(definition).get("acceptedNames")
         state = (definition["metadata"]["uid"], definition["spec"], is_deleting(definition), established, names)
         served = self._served.get(name)
         if served is not None and served[0] == state:

@@ -14,7 +14,7 @@ import orjson
 
 from kajitori.api.columns.descriptions import AGE_HELP, NAME_HELP
 from kajitori.api.field_errors import FieldError, escaped
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.resource import ALL_VERBS, Column, Conversion, Resource, ScalePaths
 from kajitori.api.schema import structural
 from kajitori.api.schema.scalars import timestamp
@@ -133,7 +133,7 @@ def _resource(
 
 def _names(definition: Object) -> Object:
     """The accepted names: those in the spec may belong to another CRD."""
-    accepted: Object = (definition.get("status") or {}).get("acceptedNames") or {}
+    accepted: Object = status_of(definition).get("acceptedNames") or {}
     return accepted if accepted.get("kind") else definition["spec"]["names"]
 
 

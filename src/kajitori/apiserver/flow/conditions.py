@@ -8,7 +8,7 @@ from functools import partial
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
-from kajitori.api.meta import Object, condition_of, name_of
+from kajitori.api.meta import Object, condition_of, name_of, status_of
 from kajitori.api.patch.apply import apply
 from kajitori.api.times import timestamp
 from kajitori.apiserver.flow.configuration import level_name
@@ -82,7 +82,7 @@ class DanglingConditions:
 
 
 def _has_condition(schema: Object, wanted: Object) -> bool:
-    for found in (schema.get("status") or {}).get("conditions") or ():
+    for found in status_of(schema).get("conditions") or ():
         if found.get("type") == _TYPE:
             return all(found.get(field) == wanted[field] for field in ("status", "reason", "message"))
     return False

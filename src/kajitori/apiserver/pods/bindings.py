@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from kajitori.api.errors import BadRequest, Conflict, Invalid
 from kajitori.api.field_errors import not_supported, required
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, is_deleting, labels_of, name_of, set_condition, uid_of
+from kajitori.api.meta import Object, is_deleting, labels_of, name_of, set_condition, status_of, uid_of
 from kajitori.api.times import timestamp
 from kajitori.apiserver.admission.assigned_pods import shared_labels
 from kajitori.apiserver.requests.interfaces import Objects
@@ -96,7 +96,7 @@ def _check_unbound(pod: Object, binding: Object) -> None:
 
 def _bound(pod: Object, binding: Object, labels: Mapping[str, str], now: str) -> Object:
     """A copy of the pod on the binding's node."""
-    metadata, status = {**pod["metadata"]}, {**(pod.get("status") or {})}
+    metadata, status = {**pod["metadata"]}, {**status_of(pod)}
     if annotations := binding["metadata"].get("annotations"):
         metadata["annotations"] = {**(metadata.get("annotations") or {}), **annotations}
     if labels:

@@ -16,6 +16,8 @@ from kajitori.api.meta import (
     labels_of,
     name_of,
     set_condition,
+    spec_of,
+    status_of,
     uid_of,
 )
 from kajitori.api.objects.pods import is_ready, phase
@@ -145,7 +147,7 @@ class Evictions:
 def _selector_of(budget: Object) -> LabelSelector:
     """One that cannot be parsed selects nothing, as upstream."""
     try:
-        return from_label_selector((budget.get("spec") or {}).get("selector"))
+        return from_label_selector(spec_of(budget).get("selector"))
     except BadRequest:
         return NOTHING
 
@@ -168,14 +170,14 @@ def _may_go_unhealthy(pod: Object, budget: Object) -> bool:
         return False
     if budget["spec"].get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
         return True
-    status = budget.get("status") or {}
+    status = status_of(budget)
     desired = status.get("desiredHealthy", 0)
     return bool(status.get("currentHealthy", 0) >= desired > 0)
 
 
 def spend(budget: Object, pod: str, now: str) -> Object:
     """The budget with one disruption less. Raises TooManyRequests, Forbidden."""
-    status = budget.get("status") or {}
+    status = status_of(budget)
     name = name_of(budget)
     if status.get("observedGeneration", 0) < budget["metadata"].get("generation", 0):
         raise _rejected(f"The disruption budget {name} is still being processed by the server.", _PROCESSING_RETRY_S)
@@ -201,7 +203,7 @@ def spend(budget: Object, pod: str, now: str) -> Object:
 
 
 def _explain_exhausted(budget: Object) -> str:
-    status, condition = budget.get("status") or {}, condition_of(budget, "DisruptionAllowed") or {}
+    status, condition = status_of(budget), condition_of(budget, "DisruptionAllowed") or {}
     needs, has = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
     message = condition.get("message") if condition.get("status") == "False" else ""
     if message and condition.get("reason") == "SyncFailed":

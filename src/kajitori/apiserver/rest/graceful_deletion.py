@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.apiserver.rest.deletion_options import DeleteOptions
@@ -55,7 +55,7 @@ def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) 
 
 def held_by_spec(resource: Resource, obj: Object) -> bool:
     """Whether finalizers in the spec keep the object, as they do a namespace."""
-    return resource.deletes.spec_finalizers and bool((obj.get("spec") or {}).get("finalizers"))
+    return resource.deletes.spec_finalizers and bool(spec_of(obj).get("finalizers"))
 
 
 def should_delete_during_update(resource: Resource, obj: Object) -> bool:

@@ -9,7 +9,7 @@ import orjson
 from kajitori.api.columns import workloads
 from kajitori.api.errors import BadRequest, Conflict, InternalError, Invalid, NotFound, StatusError
 from kajitori.api.field_errors import invalid
-from kajitori.api.meta import Object, value_at
+from kajitori.api.meta import Object, spec_of, value_at
 from kajitori.api.patch import apply, managed_fields, scale_fields
 from kajitori.api.patch.configuration import check_configuration
 from kajitori.api.resource import Resource, ScalePaths
@@ -175,7 +175,7 @@ async def patch_scale(backend: Backend, context: RequestContext) -> Response:
 def _check(resource: Resource, scale: Object, current: Object) -> None:
     """Validate a Scale that is to be written to the object `current`. Raises Invalid, Conflict."""
     metadata, before = scale["metadata"], current["metadata"]
-    replicas = (scale.get("spec") or {}).get("replicas") or 0
+    replicas = spec_of(scale).get("replicas") or 0
     if resource.schema is None:  # validation of a custom object covers its replicas
         errors = validate_metadata(SCALE, {**metadata, "namespace": before["namespace"]}, before)
         if replicas < 0:
@@ -216,12 +216,12 @@ async def _write(
         if lacks_replicas:
             scale["spec"]["replicas"] = _NOT_SET
         new = wanted(scale)
-        if lacks_replicas and (new.get("spec") or {}).get("replicas") == _NOT_SET:
+        if lacks_replicas and spec_of(new).get("replicas") == _NOT_SET:
             raise _no_replicas(paths, _EMPTY)
         _check(resource, new, current)
         sent = new
         metadata["resourceVersion"] = new["metadata"].get("resourceVersion") or metadata["resourceVersion"]
-        _set_value_at(current, paths.spec_replicas, (new.get("spec") or {}).get("replicas") or 0)
+        _set_value_at(current, paths.spec_replicas, spec_of(new).get("replicas") or 0)
         # Upstream knows no type for a custom resource, so its replicas lose their owners and get no new one.
         owners = new["metadata"].get("managedFields") if resource.schema is None else None
         scale_fields.to_parent(resource, paths.spec_replicas, current, owners)
@@ -230,7 +230,7 @@ async def _write(
     facade = Facade(
         kind=SCALE,
         show=lambda obj: scale_of(paths, obj),
-        take=lambda scale, obj: _set_value_at(obj, paths.spec_replicas, (scale.get("spec") or {}).get("replicas", 0)),
+        take=lambda scale, obj: _set_value_at(obj, paths.spec_replicas, spec_of(scale).get("replicas", 0)),
         sent=lambda: sent,
         before=before,
     )

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from kajitori.api.errors import BadRequest, Invalid, StatusError
 from kajitori.api.kinds import authorization
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import FieldRequirement, parse_field_selector, parse_label_selector
 from kajitori.apiserver.authz.rbac import RbacAuthorizer, aggregated
@@ -74,7 +74,7 @@ class AccessReviews:
     async def _self_rules(self, context: RequestContext) -> Response:
         only(context, "POST")
         review = read_posted(context, authorization.SELF_SUBJECT_RULES_REVIEW, self._clock)
-        namespace = (review.get("spec") or {}).get("namespace", "")
+        namespace = spec_of(review).get("namespace", "")
         if not namespace:
             raise BadRequest("no namespace on request")
         rules = compact(self._rbac.rules_for(context.user, namespace))

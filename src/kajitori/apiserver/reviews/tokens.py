@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from kajitori.api.errors import BadRequest, Unauthorized
 from kajitori.api.kinds import authentication
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authn.chain import AuthenticatorChain
 from kajitori.apiserver.authn.service_accounts import InvalidToken
@@ -32,7 +32,7 @@ class IdentityReviews:
     async def _token(self, context: RequestContext) -> Response:
         only(context, "POST")
         review = read_posted(context, authentication.TOKEN_REVIEW, self._clock)
-        spec = review.get("spec") or {}
+        spec = spec_of(review)
         if not spec.get("token"):
             raise BadRequest("token is required for TokenReview in authentication")
         status: Object

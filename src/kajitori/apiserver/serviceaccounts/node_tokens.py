@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from kajitori.api.errors import Forbidden, NotFound
 from kajitori.api.kinds import core
 from kajitori.api.kinds.storage import CSI_DRIVER
-from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.api.meta import Object, name_of, spec_of, uid_of
 from kajitori.api.objects.csi import MIGRATED_DRIVERS
 from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.node import node_of
@@ -90,7 +90,7 @@ class NodeTokens:
     def _spec_of(self, resource: Resource, name: str, namespace: str = "") -> Object:
         if (found := self._objects.cached(resource, name, namespace)) is None:
             raise NotFound.of(resource.group, resource.kind.lower(), name)
-        return found.get("spec") or {}
+        return spec_of(found)
 
 
 def _rejection(context: RequestContext, why: str) -> Forbidden:

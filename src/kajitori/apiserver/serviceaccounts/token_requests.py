@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from kajitori.api.errors import BadRequest, Conflict, Invalid, NotFound
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, spec_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.schema.gated_fields import reject_unsupported_fields
 from kajitori.api.times import timestamp
@@ -177,7 +177,7 @@ class TokenRequests:
 
 
 def default_token_request(request: Object) -> None:
-    spec = request["spec"] = request.get("spec") or {}
+    spec = request["spec"] = spec_of(request)
     if spec.get("expirationSeconds") is None:
         spec["expirationSeconds"] = _LIFETIME_S
 

@@ -13,7 +13,7 @@ from functools import partial
 from kajitori.api.errors import InternalError, Invalid, StatusError
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, spec_of, uid_of
 from kajitori.api.services import node_ports, wants_node_ports
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 from kajitori.apiserver.requests.interfaces import Objects
@@ -118,7 +118,7 @@ class ServiceHooks(RestHooks):
                     self._ips.release_foreign(number)
 
     def rollback(self, obj: Object) -> None:
-        spec = obj.get("spec") or {}
+        spec = spec_of(obj)
         returned = Numbers(
             self._ips.roll_back(uid_of(obj), addresses_of(spec)),
             frozenset(self._ports.roll_back(uid_of(obj), node_ports(spec))),

@@ -15,7 +15,7 @@ from ipaddress import ip_address
 
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import LABEL_IP_ADDRESS_MANAGED_BY
@@ -169,7 +169,7 @@ class ServiceClaims:
     async def _left_behind(self, claim: Claim, found: Object) -> bool:
         """Whether the claim is abandoned: an API server made it, long enough ago, and its Service does not hold the
         number."""
-        if (found["metadata"].get("labels") or {}).get(LABEL_IP_ADDRESS_MANAGED_BY) != _MANAGER:
+        if labels_of(found).get(LABEL_IP_ADDRESS_MANAGED_BY) != _MANAGER:
             return False
         age_s = self._clock.now() - parse_timestamp(found["metadata"]["creationTimestamp"])
         return age_s >= SETTLED_S and not await self._is_held(claim, found)
@@ -227,7 +227,7 @@ class ServiceClaims:
     def _present(self, resource: Resource) -> Iterator[tuple[Claim, Object]]:
         """The claims that an API server could have made."""
         for obj in self._objects.cached_list(resource):
-            if (obj["metadata"].get("labels") or {}).get(LABEL_IP_ADDRESS_MANAGED_BY) == _MANAGER:
+            if labels_of(obj).get(LABEL_IP_ADDRESS_MANAGED_BY) == _MANAGER:
                 name = name_of(obj)
                 yield Claim(resource, ip_address(name) if resource is networking.IP_ADDRESS else int(name)), obj
 

@@ -8,7 +8,7 @@ import orjson
 
 from kajitori.api.errors import BadRequest, NotFound
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.meta import Object, labels_of, name_of, status_of
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.streams.relay import fetch
@@ -49,7 +49,7 @@ class Kubelets:
             raise NotFound.of("", "nodes", node)
         if SIMULATED in labels_of(found):
             raise BadRequest(f"{node} is a simulated node, whose pods have no containers: this requires a real node")
-        status = found.get("status") or {}
+        status = status_of(found)
         port = ((status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}).get("Port") or KUBELET_PORT
         return Address(node_host(found), port, self._tls.current())
 
@@ -61,7 +61,7 @@ class Kubelets:
 
 def node_host(node: Object) -> str:
     """The address by which other machines reach a node. Raises BadRequest."""
-    addresses = {a["type"]: a["address"] for a in reversed((node.get("status") or {}).get("addresses") or ())}
+    addresses = {a["type"]: a["address"] for a in reversed(status_of(node).get("addresses") or ())}
     for kind in _ADDRESS_TYPES:
         if kind in addresses:
             return str(addresses[kind])

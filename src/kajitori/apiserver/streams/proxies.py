@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 from kajitori.api.errors import BadRequest, NotFound, ServiceUnavailable
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
@@ -98,7 +98,7 @@ class Proxies:
     async def _pod(self, context: RequestContext) -> Response:
         asked = parse_proxy_name(context.name, "pod")
         pod = await self._objects.get(core.POD, asked.name, context.namespace)
-        ip = (pod.get("status") or {}).get("podIP")
+        ip = status_of(pod).get("podIP")
         if not ip or not self._allowed(ip):
             raise BadRequest("address not allowed")
         return await self._forward(context, _address(ip, _pod_port(pod, asked.port), asked.scheme))

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 
 from kajitori.api.errors import NotFound, ServiceUnavailable
 from kajitori.api.kinds import core, discovery
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, labels_of, name_of, status_of
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.apiserver.requests.interfaces import Objects
 
@@ -47,7 +47,7 @@ class ServiceEndpoints:
         return [
             endpoint_slice
             for endpoint_slice in self._objects.cached_list(discovery.ENDPOINT_SLICE, service["metadata"]["namespace"])
-            if (endpoint_slice["metadata"].get("labels") or {}).get(LABEL_SERVICE_NAME) == name_of(service)
+            if labels_of(endpoint_slice).get(LABEL_SERVICE_NAME) == name_of(service)
         ]
 
     def _is_pod(self, service: Object, endpoint: Object, address: str) -> bool:
@@ -55,7 +55,7 @@ class ServiceEndpoints:
         if target.get("namespace") != namespace:
             return False
         pod = self._objects.cached(core.POD, target.get("name") or "", namespace)
-        status = (pod or {}).get("status") or {}
+        status = status_of(pod or {})
         return address in (status.get("podIP"), *(each.get("ip") for each in status.get("podIPs") or ()))
 
 

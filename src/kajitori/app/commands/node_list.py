@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from kajitori.api.kinds.core import NODE
-from kajitori.api.meta import Object, condition_is, labels_of, name_of
+from kajitori.api.meta import Object, condition_is, labels_of, name_of, spec_of, status_of
 from kajitori.api.objects.machines import SIMULATED, internal_ips
 from kajitori.api.well_known import LABEL_ROLE_PREFIX
 from kajitori.app.commands.machines import survey_machines
@@ -28,8 +28,8 @@ def list_nodes(data_dir: Path) -> list[NodeSummary]:
 
 
 def summary_of(node: Object, record: ClusterRecord) -> NodeSummary:
-    name, labels, status = name_of(node), labels_of(node), node.get("status") or {}
-    cordoned = ",SchedulingDisabled" if (node.get("spec") or {}).get("unschedulable") else ""
+    name, labels, status = name_of(node), labels_of(node), status_of(node)
+    cordoned = ",SchedulingDisabled" if spec_of(node).get("unschedulable") else ""
     addresses = iter(internal_ips(node))
     return NodeSummary(
         name=name,

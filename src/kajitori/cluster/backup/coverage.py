@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME
-from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.meta import Object, labels_of, name_of, status_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import SIMULATED, is_of_first_machine
 from kajitori.client.interface import Client
@@ -45,7 +45,7 @@ def claim_backups(record: ClusterRecord, nodes: Sequence[Object], volumes: Itera
     found = []
     for volume in volumes:
         claim, node = volume["spec"].get("claimRef"), local_path.node_of(volume)
-        if claim and (volume.get("status") or {}).get("phase") == "Bound" and node not in simulated:
+        if claim and status_of(volume).get("phase") == "Bound" and node not in simulated:
             reporter = first if is_of_first_machine(node, record.node_name) else node
             time_s = saved.get(reporter, {}).get(name_of(volume))
             found.append(ClaimBackup(f"{claim.get('namespace')}/{claim.get('name')}", node, time_s))

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
-from kajitori.api.meta import Object, condition_of, name_of
+from kajitori.api.meta import Object, condition_of, name_of, status_of
 from kajitori.api.objects.machines import NODE_IS_ALIVE
 from kajitori.api.well_known import SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING
 from kajitori.apiserver.authn.pki import Pair, key_pem
@@ -89,7 +89,7 @@ async def _certificate(client: Client, request: str, clock: Clock) -> bytes:
     until_s = clock.monotonic() + TIMEOUT_S
     while True:
         found = await client.get(CERTIFICATE_SIGNING_REQUEST, request)
-        if certificate := (found.get("status") or {}).get("certificate"):
+        if certificate := status_of(found).get("certificate"):
             return base64.b64decode(certificate)
         for rejection in ("Denied", "Failed"):
             if condition := condition_of(found, rejection):

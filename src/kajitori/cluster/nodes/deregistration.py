@@ -7,7 +7,7 @@ import logging
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import NODE, POD
-from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.machines import SIMULATED, internal_ips, is_of_first_machine, machine_addresses
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.servers import NAMESPACE, SELECTOR, SERVER, host_and_port, is_address
@@ -30,7 +30,7 @@ def _is_of_this_machine(node: Object, record: ClusterRecord, machine_id: str) ->
     """Name and address follow from the node's number. Other machines number theirs the same way, and may share a store
     in etcd; any other store is of one machine, though not always of the one that made its Nodes (a backup moves)."""
     if record.store.startswith("etcd"):
-        there = ((node.get("status") or {}).get("nodeInfo") or {}).get("machineID")
+        there = (status_of(node).get("nodeInfo") or {}).get("machineID")
         if not machine_id or there != machine_id:
             return False
     name = name_of(node)

@@ -8,7 +8,7 @@ from pathlib import Path
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import NODE
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.machines import machine_addresses
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock, within
@@ -24,7 +24,7 @@ RENEWED_WITHIN_S = 15.0
 def is_elsewhere(node: Object, address: str) -> bool:
     """Whether a Node is of another machine than this one, which has the address. A clone has the same installation's
     id, but another board's, or at least another address: some boards and virtual machines have no id of their own."""
-    info = (node.get("status") or {}).get("nodeInfo") or {}
+    info = status_of(node).get("nodeInfo") or {}
     there, here = (info.get("machineID", ""), info.get("systemUUID", "")), read_machine(Path("/"))
     has_other_id = any(there) and there != (here.machine_id, here.system_uuid)
     known = machine_addresses(node)

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, key_of
+from kajitori.api.meta import Object, key_of, status_of
 from kajitori.api.objects.pods import containers_of, host_ports, is_terminal
 from kajitori.api.services import load_balancer_addresses
 from kajitori.cluster.sandbox.ports import KINDS, Wanted
@@ -43,7 +43,7 @@ def service_ports(service: Object, node_ip: str) -> Iterator[ObjectPort]:
 def pod_ports(pod: Object) -> Iterator[ObjectPort]:
     """These lead to the pod itself, because a `hostIP` such as 127.0.0.1 is reachable only on its own node."""
     lasting = {(protocol, number) for protocol, _, number in host_ports(pod["spec"]) if protocol in KINDS}
-    if not lasting or is_terminal(pod) or not (address := (pod.get("status") or {}).get("podIP")):
+    if not lasting or is_terminal(pod) or not (address := status_of(pod).get("podIP")):
         return
     owner = {**pod, "apiVersion": "v1", "kind": "Pod"}
     for port in (port for container in containers_of(pod["spec"]) for port in container.get("ports") or ()):

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from kajitori.api.errors import BadRequest, Conflict, StatusError
 from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, ObjectKey, condition_is, name_of, namespace_of, set_condition
+from kajitori.api.meta import Object, ObjectKey, condition_is, name_of, namespace_of, set_condition, status_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
@@ -145,7 +145,7 @@ class HorizontalPodAutoscalerController(Controller):
 
     def _asked(self, key: ObjectKey, round_: "_Round", scale: Object) -> MetricQuery:
         """Raises _SyncAborted when the target's pods cannot be identified, or have several autoscalers."""
-        text = (scale.get("status") or {}).get("selector") or ""
+        text = status_of(scale).get("selector") or ""
         if not text:
             message = "the HPA target's scale is missing a selector"
             round_.condition("ScalingActive", False, "InvalidSelector", message)
@@ -170,7 +170,7 @@ class HorizontalPodAutoscalerController(Controller):
             tolerances_of(round_.autoscaler, self.settings.tolerance),
             self.settings.starting,
         )
-        return MetricQuery(key.namespace, text, int((scale.get("status") or {}).get("replicas") or 0), inputs)
+        return MetricQuery(key.namespace, text, int(status_of(scale).get("replicas") or 0), inputs)
 
     async def _resize(self, round_: "_Round", resource: Resource, scale: Object, wanted: int, why: str) -> None:
         """Raises _SyncAborted."""
@@ -216,7 +216,7 @@ class _Round:
     status: Object = field(init=False)
 
     def __post_init__(self) -> None:
-        old = self.autoscaler.get("status") or {}
+        old = status_of(self.autoscaler)
         self.status = {key: old[key] for key in ("currentReplicas", "lastScaleTime") if key in old}
         self.status |= {
             "desiredReplicas": old.get("desiredReplicas", 0),

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, condition_of, is_deleting, name_of
+from kajitori.api.meta import Object, condition_of, is_deleting, name_of, status_of
 from kajitori.api.objects.pods import is_ready, is_sidecar, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values import quantity
@@ -66,7 +66,7 @@ class TargetPod:
         self.is_ignored = is_deleting(pod) or phase(pod) == "Failed"
         self.is_pending = phase(pod) == "Pending"
         self.is_ready = phase(pod) == "Running" and is_ready(pod)
-        ready, start = condition_of(pod, "Ready"), (pod.get("status") or {}).get("startTime")
+        ready, start = condition_of(pod, "Ready"), status_of(pod).get("startTime")
         self.is_down = ready is None or not start or ready["status"] == "False"
         self.started_s = self.turned_s = math.inf
         """When it started, and when its readiness last changed; infinity for a pod that has not reported both."""

@@ -15,6 +15,7 @@ from kajitori.api.meta import (
     name_of,
     namespace_of,
     object_reference,
+    status_of,
     uid_of,
 )
 from kajitori.api.times import timestamp
@@ -86,7 +87,7 @@ class CronJobController(Controller):
         """Reduce `status.active` to running Jobs, and record the last success."""
         by_uid = {uid_of(job): job for job in jobs}
         await self._report_unexpected(cronjob, jobs)
-        status = dict(cronjob.get("status") or {})
+        status = dict(status_of(cronjob))
         active = []
         for reference in status.get("active") or ():
             job = by_uid.get(reference["uid"])
@@ -103,7 +104,7 @@ class CronJobController(Controller):
             else:
                 active.append(reference)
         status["active"] = active
-        ends = [(j.get("status") or {}).get("completionTime") or "" for j in jobs if condition_is(j, "Complete")]
+        ends = [status_of(j).get("completionTime") or "" for j in jobs if condition_is(j, "Complete")]
         latest = max([status.get("lastSuccessfulTime") or "", *ends])
         if latest:
             status["lastSuccessfulTime"] = latest
@@ -153,7 +154,7 @@ class CronJobController(Controller):
             raise
         else:
             self.events.event(cronjob, "Normal", "SuccessfulCreate", f"Created job {name_of(job)}")
-        status = dict(cronjob.get("status") or {})
+        status = dict(status_of(cronjob))
         active = [r for r in status.get("active") or () if r["uid"] not in stopped | {uid_of(job)}]
         if not is_finished(job) and (controller_of(job) or {}).get("uid") == uid_of(cronjob):
             active.append(object_reference(job))
@@ -166,7 +167,7 @@ class CronJobController(Controller):
 
 
 def _active_uids(cronjob: Object) -> set[str]:
-    return {str(reference["uid"]) for reference in (cronjob.get("status") or {}).get("active") or ()}
+    return {str(reference["uid"]) for reference in status_of(cronjob).get("active") or ()}
 
 
 def _trimmed(status: Object) -> Object:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
-from kajitori.api.meta import Object, condition_is, name_of, namespace_of, owner_reference
+from kajitori.api.meta import Object, condition_is, name_of, namespace_of, owner_reference, status_of
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.cron import CronSchedule, Interval, Schedule
 from kajitori.controllers.cronjob.schedule import next_after
@@ -66,9 +66,7 @@ def plan(cronjob: Object, active: Sequence[Object], schedule: Schedule, zone: Zo
 
 def _last_s(cronjob: Object) -> float:
     """The moment after which starts are due."""
-    return parse_timestamp(
-        (cronjob.get("status") or {}).get("lastScheduleTime") or cronjob["metadata"]["creationTimestamp"]
-    )
+    return parse_timestamp(status_of(cronjob).get("lastScheduleTime") or cronjob["metadata"]["creationTimestamp"])
 
 
 def due(cronjob: Object, schedule: Schedule, zone: ZoneInfo, now_s: float) -> tuple[float | None, int]:
@@ -136,5 +134,5 @@ def surplus_history(cronjob: Object, jobs: Iterable[Object]) -> list[Object]:
 
 
 def _started(job: Object) -> tuple[str, str]:
-    status = job.get("status") or {}
+    status = status_of(job)
     return status.get("startTime") or job["metadata"].get("creationTimestamp") or "", name_of(job)

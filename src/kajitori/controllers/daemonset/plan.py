@@ -2,7 +2,7 @@
 
 from collections.abc import Collection
 
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.controllers.daemonset.nodes import DaemonPods, NodeState, Plan, PodState
 from kajitori.controllers.daemonset.strategy import is_rolling, limits_of
 
@@ -94,6 +94,6 @@ def next_status(daemonset: Object, pods: DaemonPods, collisions: int | None) -> 
         "collisionCount": collisions,
     }
     status |= {key: value for key, value in optional.items() if value}
-    if (daemonset.get("status") or {}).get("conditions"):
+    if status_of(daemonset).get("conditions"):
         status["conditions"] = daemonset["status"]["conditions"]
     return status

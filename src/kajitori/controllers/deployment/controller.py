@@ -15,6 +15,7 @@ from kajitori.api.meta import (
     key_of,
     name_of,
     namespace_of,
+    status_of,
     uid_of,
 )
 from kajitori.api.objects.pods import is_terminal
@@ -115,7 +116,7 @@ class DeploymentController(Controller):
         wanted = scaling.new_replicas(deployment, [*old, new], new)
         resizes = [Resize(new, wanted)] if wanted != replicas_of(new) else scaling.shrink_old(deployment, new, old)
         await self._scale_replica_sets(deployment, resizes)
-        if not resizes and statuses.is_complete(deployment, deployment.get("status") or {}):
+        if not resizes and statuses.is_complete(deployment, status_of(deployment)):
             await self._clean_up_history(deployment, old)
         return await self._sync_status(deployment, self._current(deployment), judge_progress=True)
 
@@ -130,14 +131,14 @@ class DeploymentController(Controller):
             deployment, new, old = await self._ensure_new_replica_set(deployment, sets)
             if replicas_of(new) != replicas_of(deployment):
                 await self._scale_replica_sets(deployment, [Resize(new, replicas_of(deployment))])
-            elif statuses.is_complete(deployment, deployment.get("status") or {}):
+            elif statuses.is_complete(deployment, status_of(deployment)):
                 await self._clean_up_history(deployment, old)
         return await self._sync_status(deployment, self._current(deployment), judge_progress=True)
 
     def _old_pods_run(self, old: Iterable[Object]) -> bool:
         """Whether any pod of these sets has not ended yet, even if it is terminating."""
         return any(
-            (rs.get("status") or {}).get("replicas")
+            status_of(rs).get("replicas")
             or any(not is_terminal(pod) for pod in self.pods.by_index(BY_CONTROLLER, uid_of(rs)))
             for rs in old
         )
@@ -164,7 +165,7 @@ class DeploymentController(Controller):
         if annotations != annotations_of(new) or (new["spec"].get("minReadySeconds") or 0) != min_ready_s:
             patch = {"metadata": {"annotations": annotations}, "spec": {"minReadySeconds": min_ready_s or None}}
             new = await self.writes.patch(REPLICA_SET, new, patch)
-        status = deployment.get("status") or {}
+        status = status_of(deployment)
         if statuses.deadline_s(deployment) is not None and condition_of(deployment, "Progressing") is None:
             message = f'Found new replica set "{name_of(new)}"'
             status = statuses.with_progressing(deployment, "True", statuses.FOUND, message, self.clock.now())
@@ -199,7 +200,7 @@ class DeploymentController(Controller):
 
     def _status_after_creation(self, deployment: Object, new: Object) -> Object:
         if statuses.deadline_s(deployment) is None:
-            return deployment.get("status") or {}
+            return status_of(deployment)
         message = f'Created new replica set "{name_of(new)}"'
         return statuses.with_progressing(deployment, "True", statuses.CREATED, message, self.clock.now())
 
@@ -222,7 +223,7 @@ class DeploymentController(Controller):
         owner = controller_of(present)
         if owner and owner["uid"] == uid_of(deployment) and revisions.same_template(deployment, present):
             return present
-        status = dict(deployment.get("status") or {})
+        status = dict(status_of(deployment))
         status["collisionCount"] = (status.get("collisionCount") or 0) + 1
         await self.writes.update_status(DEPLOYMENT, deployment, status)
         raise AlreadyExists.of("apps", "replicasets", key.name)
@@ -272,7 +273,7 @@ class DeploymentController(Controller):
         stored = self.deployments.get(key_of(deployment))
         if stored is None:
             return None
-        if (stored.get("status") or {}) != status or annotations_of(stored) != annotations_of(deployment):
+        if status_of(stored) != status or annotations_of(stored) != annotations_of(deployment):
             # Written through the main endpoint, a revision would increase the generation, as a user's annotation does.
             await self.writes.update(DEPLOYMENT, {**deployment, "status": status}, subresource="status")
         return statuses.check_again_s(deployment, status, now_s) if judge_progress else None

@@ -3,7 +3,7 @@
 import copy
 from collections.abc import Iterable, Sequence
 
-from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, owner_reference, uid_of
+from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, owner_reference, status_of, uid_of
 from kajitori.api.well_known import (
     ANNOTATION_LAST_APPLIED,
     ANNOTATION_REVISION,
@@ -107,7 +107,7 @@ def _remember(history: str, revision: str) -> str:
 def make_replica_set(deployment: Object, replicas: int, revision: int) -> Object:
     """The ReplicaSet to create for the current template."""
     template = copy.deepcopy(deployment["spec"]["template"])
-    pod_hash = template_hash(template, (deployment.get("status") or {}).get("collisionCount"))
+    pod_hash = template_hash(template, status_of(deployment).get("collisionCount"))
     meta = template.setdefault("metadata", {})
     meta["labels"] = {**(meta.get("labels") or {}), LABEL_POD_TEMPLATE_HASH: pod_hash}
     selector = copy.deepcopy(deployment["spec"]["selector"])
@@ -139,7 +139,7 @@ def expired(deployment: Object, old: Iterable[Object]) -> list[Object]:
 
 
 def _is_idle(replica_set: Object) -> bool:
-    status = replica_set.get("status") or {}
+    status = status_of(replica_set)
     return (
         not status.get("replicas")
         and not replicas_of(replica_set)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, annotations_of, name_of
+from kajitori.api.meta import Object, annotations_of, name_of, status_of
 from kajitori.controllers.replicas import replicas_of, resolve
 from kajitori.kit.numbers import unsigned
 
@@ -25,7 +25,7 @@ class _Limits(NamedTuple):
 
 
 def available_of(replica_set: Object) -> int:
-    return int((replica_set.get("status") or {}).get("availableReplicas") or 0)
+    return int(status_of(replica_set).get("availableReplicas") or 0)
 
 
 def total_replicas(replica_sets: Sequence[Object]) -> int:
@@ -153,7 +153,7 @@ def _fraction(deployment: Object, replica_set: Object) -> int:
     if not replicas_of(deployment):
         return -replicas
     before = unsigned(annotations_of(replica_set).get(MAX_REPLICAS, ""), 2**31 - 1)
-    before = before or int((deployment.get("status") or {}).get("replicas") or 0)
+    before = before or int(status_of(deployment).get("replicas") or 0)
     if not before:
         return 0
     exact = replicas * (replicas_of(deployment) + max_surge(deployment)) / before

@@ -7,7 +7,7 @@ Progressing has two times: `lastUpdateTime` changes with every sign of progress 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, condition_of, name_of
+from kajitori.api.meta import Object, condition_of, name_of, status_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.deployment.scaling import available_of, max_unavailable, total_replicas
 from kajitori.controllers.replicas import replicas_of
@@ -57,24 +57,24 @@ def counters(deployment: Object, rollout: Rollout) -> Object:
     }
     status: Object = {key: count for key, count in counts.items() if count}
     # A ReplicaSet that its controller has seen may lack the count if an older release counted it; then no sum is known.
-    seen = [rs["status"] for rs in every if (rs.get("status") or {}).get("observedGeneration")]
+    seen = [rs["status"] for rs in every if status_of(rs).get("observedGeneration")]
     if enabled("DeploymentReplicaSetTerminatingReplicas") and all("terminatingReplicas" in each for each in seen):
         status["terminatingReplicas"] = _sum(every, "terminatingReplicas")
     status["observedGeneration"] = deployment["metadata"].get("generation", 0)
-    collisions = (deployment.get("status") or {}).get("collisionCount")
+    collisions = status_of(deployment).get("collisionCount")
     if collisions is not None:
         status["collisionCount"] = collisions
     return status
 
 
 def _sum(replica_sets: Iterable[Object], field: str) -> int:
-    return sum((rs.get("status") or {}).get(field) or 0 for rs in replica_sets)
+    return sum(status_of(rs).get(field) or 0 for rs in replica_sets)
 
 
 def next_status(deployment: Object, rollout: Rollout, *, judge_progress: bool) -> Object:
     """The whole status. Without `judge_progress` (paused, or only scaled) the condition Progressing stays as it is."""
     status = counters(deployment, rollout)
-    conditions = [dict(c) for c in (deployment.get("status") or {}).get("conditions") or ()]
+    conditions = [dict(c) for c in status_of(deployment).get("conditions") or ()]
     least = replicas_of(deployment) - max_unavailable(deployment)
     if status.get("availableReplicas", 0) >= least:
         available = ("True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
@@ -95,7 +95,7 @@ def is_complete(deployment: Object, status: Object) -> bool:
 
 def with_progressing(deployment: Object, status: str, reason: str, message: str, now_s: float) -> Object:
     """The present status with another Progressing condition."""
-    old = deployment.get("status") or {}
+    old = status_of(deployment)
     conditions = [dict(c) for c in old.get("conditions") or ()]
     _set(conditions, "Progressing", status, reason, message, now_s)
     return {**old, "conditions": conditions}
@@ -103,7 +103,7 @@ def with_progressing(deployment: Object, status: str, reason: str, message: str,
 
 def pause_status(deployment: Object, now_s: float) -> Object:
     """The status with Progressing set to Unknown while paused: a pause must not count against the deadline."""
-    old = deployment.get("status") or {}
+    old = status_of(deployment)
     progressing = condition_of(deployment, "Progressing")
     if deadline_s(deployment) is None or (progressing and progressing.get("reason") == TIMED_OUT):
         return old
@@ -158,7 +158,7 @@ def _update_conditions(deployment: Object, status: Object, conditions: list[Obje
 
 def _progressed(deployment: Object, new: Object) -> bool:
     """Whether the `new` status is closer to the end of the rollout than the stored one."""
-    old = deployment.get("status") or {}
+    old = status_of(deployment)
 
     def stale(status: Object) -> int:
         return int(status.get("replicas", 0) - status.get("updatedReplicas", 0))

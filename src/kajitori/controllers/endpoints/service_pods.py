@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import is_ready, is_sidecar, is_terminal, node_name
 
 ZONE_AWARE = ("PreferClose", "PreferSameZone", "PreferSameNode")
@@ -29,7 +29,7 @@ def publishes_unready(service: Object) -> bool:
 
 def pod_ips(pod: Object) -> list[str]:
     """The pod's addresses, at most one of each family."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     ips = [entry["ip"] for entry in status.get("podIPs") or ()]
     return ips or ([status["podIP"]] if status.get("podIP") else [])
 

@@ -8,7 +8,7 @@ import math
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, annotations_of, condition_is, labels_of
+from kajitori.api.meta import Object, annotations_of, condition_is, labels_of, status_of
 from kajitori.api.values.quantity import milli
 from kajitori.api.well_known import (
     ANNOTATION_TOPOLOGY_HINTS,
@@ -39,9 +39,7 @@ def capacity_of(node: Object) -> tuple[str, int] | None:
     """The node's zone and CPU in thousandths; None for a node that does not count."""
     if any(role in labels_of(node) for role in _CONTROL_PLANE) or not condition_is(node, "Ready"):
         return None
-    return labels_of(node).get(LABEL_ZONE, ""), milli(
-        ((node.get("status") or {}).get("allocatable") or {}).get("cpu", 0)
-    )
+    return labels_of(node).get(LABEL_ZONE, ""), milli((status_of(node).get("allocatable") or {}).get("cpu", 0))
 
 
 class Capacities(NamedTuple):

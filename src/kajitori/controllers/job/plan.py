@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from itertools import filterfalse, islice
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, condition_is, condition_of, name_of
+from kajitori.api.meta import Object, condition_is, condition_of, name_of, status_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures, wait_s
@@ -62,7 +62,7 @@ class End:
 
 def plan(job: Object, pods: JobPods, now_s: float, past: Failures | None = None) -> Plan:
     """The next step of a Job that has neither finished nor is being deleted."""
-    status = dict(job.get("status") or {})
+    status = dict(status_of(job))
     result = Plan(status)
     if not job["spec"].get("suspend"):
         status.setdefault("startTime", timestamp(now_s))

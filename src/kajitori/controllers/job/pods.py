@@ -1,6 +1,6 @@
 """Creates a Job's pods, and reads a pod's index, its end and its failures. Pure."""
 
-from kajitori.api.meta import Object, annotations_of, condition_of, is_deleting, name_of
+from kajitori.api.meta import Object, annotations_of, condition_of, is_deleting, name_of, status_of
 from kajitori.api.objects.pods import is_sidecar, is_terminal, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.job.policies import IGNORE, match_failure_policy
@@ -118,7 +118,7 @@ def finished_at_s(pod: Object) -> float:
 
 def _ends(pod: Object) -> list[str | None]:
     """The end of each container that runs as long as the pod; None for one that still runs."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     sidecars = {c["name"] for c in pod["spec"].get("initContainers") or () if is_sidecar(c)}
     lasting = [*(status.get("containerStatuses") or ())]
     lasting += [c for c in status.get("initContainerStatuses") or () if c["name"] in sidecars]
@@ -129,6 +129,6 @@ def restarts_of(pod: Object) -> int:
     """The restarts of all containers of a pod, including its init containers; 0 once the pod has ended."""
     if is_terminal(pod):
         return 0
-    status = pod.get("status") or {}
+    status = status_of(pod)
     containers = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     return sum(container.get("restartCount", 0) for container in containers)

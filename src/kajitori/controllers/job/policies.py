@@ -4,7 +4,7 @@ from bisect import bisect_right
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, condition_of, key_of
+from kajitori.api.meta import Object, condition_of, key_of, status_of
 from kajitori.api.values.job_indexes import index_ranges
 
 COUNT, IGNORE, FAIL_JOB, FAIL_INDEX = "Count", "Ignore", "FailJob", "FailIndex"
@@ -38,7 +38,7 @@ def _match(rule: Object, pod: Object) -> str:
 
 def _match_exit_codes(requirement: Object, pod: Object) -> str:
     """The message about the first failed container that meets the requirement; empty if none does."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     values = set(requirement["values"])
     for container in [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]:
         if requirement.get("containerName") not in (None, container["name"]):

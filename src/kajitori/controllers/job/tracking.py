@@ -23,7 +23,7 @@ counts; failures that the pod failure policy ignores; and pods whose index is ou
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, uid_of
+from kajitori.api.meta import Object, status_of, uid_of
 from kajitori.api.objects.pods import phase
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures
@@ -61,7 +61,7 @@ class Count:
 
 def observe(job: Object, pods: JobPods, past: Failures | None) -> Count:
     """Count the pods. `past` are the failures of earlier rounds; if None, they are derived from the pods."""
-    status = job.get("status") or {}
+    status = status_of(job)
     uncounted = status.get("uncountedTerminatedPods") or {}
     recorded = {uid for outcome in ("succeeded", "failed") for uid in uncounted.get(outcome) or ()}
     countable = [pod for pod in pods.unreleased.values() if has_valid_index(job, pod)]
@@ -103,7 +103,7 @@ def _indexes(job: Object, countable: Sequence[Object]) -> tuple[frozenset[int], 
     """The indexes that have succeeded, and those that have finally failed."""
     if not is_indexed(job):
         return frozenset(), frozenset()
-    status, total = job.get("status") or {}, completions_of(job) or 0
+    status, total = status_of(job), completions_of(job) or 0
     done = indexes.parse(status.get("completedIndexes") or "", total)
     done |= {i for pod in countable if phase(pod) == "Succeeded" and (i := index_of(pod)) is not None}
     failed: set[int] = set()

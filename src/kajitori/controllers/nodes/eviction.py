@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from kajitori.api.kinds.core import NODE, POD
-from kajitori.api.meta import Object, ObjectKey, controller_of, is_deleting, key_of, name_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, controller_of, is_deleting, key_of, name_of, status_of, uid_of
 from kajitori.api.objects.node_fit import taints_of, tolerates
 from kajitori.api.objects.pods import node_name
 from kajitori.api.times import timestamp
@@ -50,7 +50,7 @@ def disruption(reason: str, message: str, now_s: float) -> Object:
 
 def with_condition(pod: Object, condition: Object) -> Object:
     """The pod's status with the condition, which includes the observed generation of the pod."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     others = [c for c in status.get("conditions") or () if c["type"] != condition["type"]]
     seen = {"observedGeneration": pod["metadata"].get("generation", 0)}
     return {**status, "conditions": [*others, seen | condition]}

@@ -3,7 +3,7 @@
 Taints follow conditions (KEP-382): NoSchedule keeps new pods away, NoExecute evicts pods that do not tolerate it.
 """
 
-from kajitori.api.meta import Object, condition_of, labels_of
+from kajitori.api.meta import Object, condition_of, labels_of, status_of
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import (
     LABEL_ARCH,
@@ -39,7 +39,7 @@ def is_ready(node: Object) -> bool:
 
 def silent_status(node: Object, now_s: float) -> Object:
     """The status of a node that has stopped reporting."""
-    status = {**(node.get("status") or {})}
+    status = {**status_of(node)}
     now = timestamp(now_s)
     conditions = [dict(c) for c in status.get("conditions") or ()]
     by_type = {c["type"]: c for c in conditions}
@@ -98,7 +98,7 @@ def missing_labels(node: Object) -> dict[str, str]:
 
 def _keys(node: Object) -> list[str]:
     keys = []
-    for condition in (node.get("status") or {}).get("conditions") or ():
+    for condition in status_of(node).get("conditions") or ():
         key = _BY_CONDITION.get(condition["type"], {}).get(condition["status"])
         if key:
             keys.append(key)

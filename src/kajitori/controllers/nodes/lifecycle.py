@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import NODE, POD
-from kajitori.api.meta import Object, ObjectKey, condition_of, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, condition_of, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import is_ready as is_pod_ready
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Disconnected, WatchEventType
@@ -212,8 +212,8 @@ def _matters(new: Object, old: Object) -> bool:
 
 
 def _statuses(node: Object) -> list[tuple[str, str]]:
-    return [(c["type"], c["status"]) for c in (node.get("status") or {}).get("conditions") or ()]
+    return [(c["type"], c["status"]) for c in status_of(node).get("conditions") or ()]
 
 
 def _heartbeats(node: Object) -> list[str | None]:
-    return [c.get("lastHeartbeatTime") for c in (node.get("status") or {}).get("conditions") or ()]
+    return [c.get("lastHeartbeatTime") for c in status_of(node).get("conditions") or ()]

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import NAMESPACE, NODE, POD
-from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of, status_of
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.well_known import TAINT_OUT_OF_SERVICE
@@ -130,7 +130,7 @@ class PodGarbageCollector(Controller):
     async def _remove(self, pod: Object, why: str, condition: Object | None = None) -> None:
         """Delete a pod. One that has not ended is first marked as failed, so that its owner does not wait for it."""
         if not is_terminal(pod):
-            status = with_condition(pod, condition) if condition else pod.get("status") or {}
+            status = with_condition(pod, condition) if condition else status_of(pod)
             seen = pod["metadata"].get("generation", 0)
             pod = await self.writes.update_status(POD, pod, status | {"phase": "Failed", "observedGeneration": seen})
         await self.writes.delete(POD, pod, grace_period_s=0)

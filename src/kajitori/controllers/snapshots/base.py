@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import ClassVar
 
-from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.meta import Object, ObjectKey, key_of, status_of
 from kajitori.api.objects import local_path
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
@@ -76,7 +76,7 @@ class SnapshotLoop(Controller):
 
     async def report(self, obj: Object, problem: Problem) -> None:
         """An error that another controller wrote stays: otherwise the two would overwrite each other forever."""
-        status, message = obj.get("status") or {}, f"{ERROR_PREFIX}{problem}"
+        status, message = status_of(obj), f"{ERROR_PREFIX}{problem}"
         present = (status.get("error") or {}).get("message") or ERROR_PREFIX
         if present == message:
             return

@@ -6,7 +6,17 @@ from kajitori.api.kinds import snapshots
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM
 from kajitori.api.kinds.snapshots import SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
 from kajitori.api.kinds.storage import STORAGE_CLASS
-from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    annotations_of,
+    is_deleting,
+    key_of,
+    name_of,
+    namespace_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects import local_path
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
@@ -154,8 +164,8 @@ class SnapshotBinder(SnapshotLoop):
 
     async def _mirror(self, snapshot: Object, content: Object) -> None:
         """The snapshot-controller writes the same values, and like here keeps a time and a size that are set."""
-        known, is_ready = content.get("status") or {}, snapshots.is_ready(content)
-        status = {key: value for key, value in (snapshot.get("status") or {}).items() if key != "error"}
+        known, is_ready = status_of(content), snapshots.is_ready(content)
+        status = {key: value for key, value in status_of(snapshot).items() if key != "error"}
         status |= {"boundVolumeSnapshotContentName": name_of(content), "readyToUse": is_ready}
         if known.get("error"):
             status["error"] = known["error"]
@@ -184,7 +194,7 @@ def _typed(kind: str, fields: Object, **more: object) -> Object:
 
 
 def _bound_name(snapshot: Object) -> str:
-    return str((snapshot.get("status") or {}).get("boundVolumeSnapshotContentName") or "")
+    return str(status_of(snapshot).get("boundVolumeSnapshotContentName") or "")
 
 
 def _by_claim(snapshot: Object) -> list[str]:

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from kajitori.api.kinds import snapshots
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.kinds.snapshots import SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
-from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, status_of
 from kajitori.api.objects import local_path
 from kajitori.api.values import quantity
 from kajitori.controllers.context import Context
@@ -74,7 +74,7 @@ class SnapshotContents(SnapshotLoop):
     async def _create(self, content: Object) -> Object:
         """A snapshot that was ready once is never taken again. Raises Problem."""
         handle = content["spec"]["source"].get("volumeHandle")
-        if not handle or (content.get("status") or {}).get("snapshotHandle"):
+        if not handle or status_of(content).get("snapshotHandle"):
             raise Problem(f'the snapshot "{data_name(content)}" does not exist: see `kubectl get pv`')
         source, snapshot = self.catalog.volume(handle), snapshots.snapshot_key(content)
         namespace = ((source or {}).get("spec", {}).get("claimRef") or {}).get("namespace")
@@ -119,7 +119,7 @@ class SnapshotContents(SnapshotLoop):
                 "readyToUse": True,
                 "snapshotHandle": name_of(data),
                 "restoreSize": quantity.value(data["spec"]["capacity"]["storage"]),
-                "creationTime": (content.get("status") or {}).get("creationTime") or int(self.clock.now()) * 10**9,
+                "creationTime": status_of(content).get("creationTime") or int(self.clock.now()) * 10**9,
             }
         elif failure := notes.get(local_path.FAILURE_ANNOTATION):
             raise Problem(f"{failure}; retrying")

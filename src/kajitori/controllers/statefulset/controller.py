@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from kajitori.api.errors import AlreadyExists, Conflict
 from kajitori.api.kinds.apps import CONTROLLER_REVISION, STATEFUL_SET
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import phase
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.batches import all_at_once, in_growing_batches
@@ -65,7 +65,7 @@ class StatefulSetController(Controller):
             return None
         update, collisions = await self.history.current(statefulset, selector_of(statefulset))
         past = {name_of(r): r for r in self.history.of(statefulset)} | {name_of(update): update}
-        current = (statefulset.get("status") or {}).get("currentRevision") or ""
+        current = status_of(statefulset).get("currentRevision") or ""
         revisions = Revisions(current if current in past else name_of(update), name_of(update))
         actions = plan(statefulset, members, revisions)
         # The claims come first: once a surplus pod is gone, it cannot become the owner that takes its claims along.
@@ -83,7 +83,7 @@ class StatefulSetController(Controller):
 
     async def _update_status_while_deleting(self, statefulset: Object, members: Members) -> None:
         """Update the status of a set that is being deleted; its revisions may be gone already."""
-        status = statefulset.get("status") or {}
+        status = status_of(statefulset)
         revisions = Revisions(status.get("currentRevision") or "", status.get("updateRevision") or "")
         counted = next_status(statefulset, members, revisions, status.get("collisionCount"))
         await self.writes.update_status(STATEFUL_SET, statefulset, counted)

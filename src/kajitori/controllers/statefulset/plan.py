@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import filterfalse, islice
 
-from kajitori.api.meta import Object, is_deleting
+from kajitori.api.meta import Object, is_deleting, status_of
 from kajitori.controllers.replicas import replicas_of, resolve
 from kajitori.controllers.statefulset.identity import first_ordinal
 from kajitori.controllers.statefulset.members import Members, State
@@ -170,6 +170,6 @@ def next_status(statefulset: Object, members: Members, revisions: Revisions, col
     for field in ("readyReplicas", "currentReplicas", "updatedReplicas"):
         if not status[field]:
             del status[field]
-    if conditions := (statefulset.get("status") or {}).get("conditions"):
+    if conditions := status_of(statefulset).get("conditions"):
         status["conditions"] = conditions
     return status

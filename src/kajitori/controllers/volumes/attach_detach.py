@@ -19,6 +19,8 @@ from kajitori.api.meta import (
     is_deleting,
     name_of,
     namespace_of,
+    spec_of,
+    status_of,
     uid_of,
 )
 from kajitori.api.objects import csi
@@ -188,7 +190,7 @@ def _claims_of_scheduled(pod: Object) -> list[str]:
 
 def _is_terminated(pod: Object) -> bool:
     """Upstream's `IsPodTerminated`: a deleted pod starts no further containers, even if its node is gone."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     kinds = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
     states = (each.get("state") or {} for kind in kinds for each in status.get(kind) or ())
     return is_terminal(pod) or (is_deleting(pod) and all("terminated" in each or "waiting" in each for each in states))
@@ -197,7 +199,7 @@ def _is_terminated(pod: Object) -> bool:
 def _node_facts(node: Object) -> tuple[object, ...]:
     if not (csi.names_in_use(node) or csi.attached_names(node)):
         return (csi.MANAGED_ANNOTATION in annotations_of(node),)
-    taints = (node.get("spec") or {}).get("taints")
+    taints = spec_of(node).get("taints")
     return csi.names_in_use(node), csi.attached_names(node), condition_is(node, "Ready"), taints
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from kajitori.api.meta import Object, condition_is, is_deleting
+from kajitori.api.meta import Object, condition_is, is_deleting, spec_of, status_of
 from kajitori.api.objects.csi import VolumeId, names_in_use
 from kajitori.api.well_known import TAINT_OUT_OF_SERVICE
 
@@ -52,7 +52,7 @@ def plan(seen: Observed) -> Plan:
                 continue
             if left_s > 0:
                 result.again_s = min(left_s, result.again_s or left_s)
-        if (attachment.get("status") or {}).get("attached"):
+        if status_of(attachment).get("attached"):
             result.attached.add(name)
     for name in sorted(seen.pods.keys() - seen.attachments.keys()):
         is_taken = seen.is_exclusive and bool(seen.attachments or result.attach)
@@ -67,4 +67,4 @@ def is_exclusive(volume: Object) -> bool:
 
 
 def _is_out_of_service(node: Object) -> bool:
-    return any(taint["key"] == TAINT_OUT_OF_SERVICE for taint in (node.get("spec") or {}).get("taints") or ())
+    return any(taint["key"] == TAINT_OUT_OF_SERVICE for taint in spec_of(node).get("taints") or ())

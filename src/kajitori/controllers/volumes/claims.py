@@ -4,7 +4,17 @@ from collections.abc import Iterable
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.storage import STORAGE_CLASS
-from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    annotations_of,
+    is_deleting,
+    key_of,
+    name_of,
+    namespace_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects.default_classes import OF_STORAGE, default_class, is_default
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.well_known import ANNOTATION_BIND_COMPLETED, ANNOTATION_BOUND_BY_CONTROLLER, NO_PROVISIONER
@@ -123,7 +133,7 @@ class ClaimBinder(Controller):
             await self._lose(claim, "ClaimMisbound", message)
 
     async def _lose(self, claim: Object, reason: str, message: str) -> None:
-        if (claim.get("status") or {}).get("phase") != "Lost":
+        if status_of(claim).get("phase") != "Lost":
             self.events.event(claim, "Warning", reason, message)
             await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, {"phase": "Lost"})
 
@@ -199,8 +209,8 @@ class ClaimBinder(Controller):
 
     async def _pend(self, claim: Object) -> None:
         """Set the claim's phase to Pending."""
-        if (claim.get("status") or {}).get("phase") != "Pending":
-            status = {**(claim.get("status") or {}), "phase": "Pending"}
+        if status_of(claim).get("phase") != "Pending":
+            status = {**status_of(claim), "phase": "Pending"}
             await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, status)
 
     async def _bind(self, claim: Object, volume: Object) -> None:
@@ -214,14 +224,14 @@ class ClaimBinder(Controller):
             patch = {"metadata": meta, "spec": {"volumeName": name_of(volume)}}
             claim = await self.writes.patch(PERSISTENT_VOLUME_CLAIM, claim, patch)
         status = {
-            **(claim.get("status") or {}),
+            **status_of(claim),
             "phase": "Bound",
             "accessModes": list(volume["spec"].get("accessModes") or ()),
         }
-        if "capacity" not in status or status.get("phase") != (claim.get("status") or {}).get("phase"):
+        if "capacity" not in status or status.get("phase") != status_of(claim).get("phase"):
             status["capacity"] = dict(volume["spec"].get("capacity") or {})
         attributes = volume["spec"].get("volumeAttributesClassName")
-        if attributes and (claim.get("status") or {}).get("phase") in (None, "Pending"):
+        if attributes and status_of(claim).get("phase") in (None, "Pending"):
             # set only at binding: afterwards the resizer sets it
             status["currentVolumeAttributesClassName"] = attributes
         await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, status)

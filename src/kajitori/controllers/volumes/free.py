@@ -3,7 +3,7 @@
 from bisect import bisect_left, insort
 from collections.abc import Iterator
 
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, status_of
 from kajitori.api.values import quantity
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.volumes.matching import capacity, class_of, modes_of, requested, serves, suits
@@ -51,7 +51,7 @@ class FreeVolumes:
         ref = volume["spec"].get("claimRef")
         if ref:
             self._reserved.setdefault(_claim_of(ref), {})[name_of(volume)] = volume
-        elif (volume.get("status") or {}).get("phase") == "Available":
+        elif status_of(volume).get("phase") == "Available":
             shelves = self._free.setdefault(class_of(volume), {})
             insort(shelves.setdefault(modes_of(volume), []), _place(volume))
         else:

@@ -13,6 +13,7 @@ from kajitori.api.meta import (
     labels_of,
     name_of,
     namespace_of,
+    status_of,
 )
 from kajitori.api.objects import local_path
 from kajitori.api.objects.claim_resize import grown, stage_of, with_resize_pending, with_stage
@@ -175,7 +176,7 @@ class LocalPathProvisioner(Controller):
         """Delete a released volume whose data is not kept, and let one go whose node can no longer clean up."""
         if not local_path.is_local_path(volume):
             return
-        released = (volume.get("status") or {}).get("phase") == "Released"
+        released = status_of(volume).get("phase") == "Released"
         if released and not is_deleting(volume) and local_path.removes_data(volume):
             if not self.catalog.is_being_copied(volume) and not self.catalog.awaits_snapshot(volume):
                 await self.writes.delete(PERSISTENT_VOLUME, volume)
@@ -201,7 +202,7 @@ def _claim_key(claim: Object) -> list[ObjectKey]:
 
 
 def _is_expanding(claim: Object) -> bool:
-    size = ((claim.get("status") or {}).get("capacity") or {}).get("storage")
+    size = (status_of(claim).get("capacity") or {}).get("storage")
     return bool(size) and compare(requested(claim), size or "0") > 0
 
 

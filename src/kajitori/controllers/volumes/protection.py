@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.storage import VOLUME_ATTRIBUTES_CLASS
-from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of, set_condition
+from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of, set_condition, spec_of, status_of
 from kajitori.api.objects import pod_claims
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
@@ -96,7 +96,7 @@ class ClaimProtection(Protection):
         return [pod for pod in users if not is_terminal(pod)]
 
     async def _report_use(self, claim: Object) -> None:
-        status = claim.get("status") or {}
+        status = status_of(claim)
         conditions = [dict(each) for each in status.get("conditions") or ()]
         if set_condition(conditions, _USED if self._users(claim) else _UNUSED, timestamp(self.clock.now())):
             await self.writes.update_status(self.resource, claim, status | {"conditions": conditions})
@@ -111,12 +111,12 @@ class VolumeProtection(Protection):
         return (own(PERSISTENT_VOLUME),)
 
     def in_use(self, obj: Object) -> bool:
-        return bool((obj.get("status") or {}).get("phase") == "Bound")
+        return bool(status_of(obj).get("phase") == "Bound")
 
 
 def attributes_of(holder: Object) -> list[str]:
     """The VolumeAttributesClasses that a claim or volume wants, has, or had before a change that is in progress."""
-    spec, status = holder.get("spec") or {}, holder.get("status") or {}
+    spec, status = spec_of(holder), status_of(holder)
     wanted = (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName")
     names = (spec.get("volumeAttributesClassName"), status.get("currentVolumeAttributesClassName"), wanted)
     return [name for name in dict.fromkeys(names) if name]

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from kajitori.api.errors import Conflict, NotFound
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
-from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.local_path import PROVISIONED_BY_ANNOTATION
 from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.api.times import timestamp
@@ -89,7 +89,7 @@ class VolumeController(Controller):
 
     async def _release(self, volume: Object) -> float | None:
         """The claim is gone: handle the volume according to its reclaim policy."""
-        if (volume.get("status") or {}).get("phase") not in ("Released", "Failed"):
+        if status_of(volume).get("phase") not in ("Released", "Failed"):
             volume = await self._set_phase(volume, "Released")
         policy, spec = volume["spec"].get("persistentVolumeReclaimPolicy") or "Retain", volume["spec"]
         if is_deleting(volume) or policy == "Retain":
@@ -145,14 +145,14 @@ class VolumeController(Controller):
                 self.events.event(volume, "Normal", "VolumeRecycled", "Volume recycled")
                 await self._unbind(volume)
                 return None
-            why = (pod.get("status") or {}).get("message") or "pod failed, pod.Status.Message unknown"
+            why = status_of(pod).get("message") or "pod failed, pod.Status.Message unknown"
             self._again_s[name_of(volume)] = self.clock.monotonic() + AGAIN_S
             await self._fail(volume, "VolumeFailedRecycle", f"Recycle failed: failed to recycle volume: {why}")
             return AGAIN_S
         return None
 
     async def _fail(self, volume: Object, reason: str, message: str) -> None:
-        if (volume.get("status") or {}).get("phase") != "Failed":
+        if status_of(volume).get("phase") != "Failed":
             self.events.event(volume, "Warning", reason, message)
             await self._set_phase(volume, "Failed", message)
 
@@ -165,7 +165,7 @@ class VolumeController(Controller):
         await self._set_phase(await self.writes.patch(PERSISTENT_VOLUME, volume, patch), "Available")
 
     async def _set_phase(self, volume: Object, phase: str, message: str = "") -> Object:
-        old = volume.get("status") or {}
+        old = status_of(volume)
         if old.get("phase") == phase:
             return volume
         status: Object = {"phase": phase, "lastPhaseTransitionTime": timestamp(self.clock.now())}

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from kajitori.api.errors import Forbidden, NotFound
 from kajitori.api.kinds.core import NODE
 from kajitori.api.kinds.storage import VOLUME_ATTACHMENT
-from kajitori.api.meta import Object, is_deleting
+from kajitori.api.meta import Object, is_deleting, status_of
 from kajitori.api.objects.csi import VolumeId, attached_names, names_in_use
 from kajitori.client.interface import Client
 
@@ -48,14 +48,14 @@ class Attachments:
     async def publish_context(self, volume: VolumeId) -> dict[str, str] | None:
         """The metadata that the driver returned for the attachment; None unless the volume is attached."""
         found = await self._attachment(volume)
-        status = (found or {}).get("status") or {}
+        status = status_of(found or {})
         if found is None or is_deleting(found) or not status.get("attached"):
             return None
         return dict(status.get("attachmentMetadata") or {})
 
     async def error(self, volume: VolumeId) -> Object:
         """The `attachError`; empty without one."""
-        return ((await self._attachment(volume) or {}).get("status") or {}).get("attachError") or {}
+        return status_of(await self._attachment(volume) or {}).get("attachError") or {}
 
     async def _attachment(self, volume: VolumeId) -> Object | None:
         try:

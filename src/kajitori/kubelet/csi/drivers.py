@@ -7,7 +7,7 @@ from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.storage import CSI_DRIVER
-from kajitori.api.meta import Object, ObjectKey, name_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, name_of, spec_of, uid_of
 from kajitori.client.cache import Cache, Informer
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock, within
@@ -140,6 +140,6 @@ class Drivers:
             return STARTUP_GRACE_S if any(name not in self._instances for name in listed) else None
         if driver not in self._instances:
             return None
-        period_s: float | None = ((await self.object(driver) or {}).get("spec") or {}).get(UPDATE_PERIOD)
+        period_s: float | None = spec_of(await self.object(driver) or {}).get(UPDATE_PERIOD)
         await (self.update(driver) if period_s else self._install(driver))
         return period_s

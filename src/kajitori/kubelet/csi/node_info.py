@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import NODE
 from kajitori.api.kinds.storage import CSI_NODE
-from kajitori.api.meta import Object, annotations_of, labels_of, uid_of
+from kajitori.api.meta import Object, annotations_of, labels_of, spec_of, uid_of
 from kajitori.api.objects.csi import new_csi_node
 from kajitori.client.interface import Client
 from kajitori.kubelet.csi.client import NodeInfo
@@ -84,7 +84,7 @@ class NodeInfoWriter:
 
 
 def _entries(csi_node: Object) -> list[Object]:
-    return list((csi_node.get("spec") or {}).get("drivers") or ())
+    return list(spec_of(csi_node).get("drivers") or ())
 
 
 def _identity(entry: Object) -> tuple[str, list[str]]:

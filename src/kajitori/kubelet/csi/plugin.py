@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
-from kajitori.api.meta import Object, uid_of
+from kajitori.api.meta import Object, spec_of, uid_of
 from kajitori.api.objects.csi import PLUGIN, VolumeId, attached_names, requires_attachment
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected
@@ -235,7 +235,7 @@ class CsiPlugin(VolumePlugin):
 
     async def refresh(self, use: VolumeUse, path: Path) -> None:
         key = requests.id_of(use)
-        driver = (await self.drivers.object(key.driver) or {}).get("spec") or {}
+        driver = spec_of(await self.drivers.object(key.driver) or {})
         if not driver.get("requiresRepublish") or use.is_block:
             return
         self._republish_after(uid_of(use.pod), REPUBLISH_S)

@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
-from kajitori.api.meta import Object, key_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, key_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.resource_claims import ClaimProblem, allocated_devices, allocation_of, claim_references
 from kajitori.client.interface import Client
 from kajitori.client.resource_claims import fetch_claims
@@ -54,7 +54,7 @@ class DraClaims:
             (f"claim:{each['name']}/{each.get('request', '')}".rstrip("/"), each["name"], each.get("request"))
             for each in (container.get("resources") or {}).get("claims") or ()
         ]
-        mappings = ((pod.get("status") or {}).get("extendedResourceClaimStatus") or {}).get("requestMappings") or ()
+        mappings = (status_of(pod).get("extendedResourceClaimStatus") or {}).get("requestMappings") or ()
         asked += [("", "", each["requestName"]) for each in mappings if each["containerName"] == container["name"]]
         for status_name, entry, request in asked:
             if (name := names.get(entry)) and (record := self._record(pod, name)):

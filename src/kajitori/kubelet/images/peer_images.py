@@ -15,7 +15,7 @@ from threading import Timer
 from typing import IO, NamedTuple
 from urllib.parse import urlencode
 
-from kajitori.api.meta import Object, annotations_of, condition_is, labels_of, name_of
+from kajitori.api.meta import Object, annotations_of, condition_is, labels_of, name_of, status_of
 from kajitori.api.objects.machines import MACHINE_IP, internal_ips
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.credentials import tls_context
@@ -49,7 +49,7 @@ def peers(nodes: Iterable[Object], own_name: str, image: str) -> list[Peer]:
     """The nodes that most probably have an image: those that say so, then servers, where people load images."""
 
     def order(node: Object) -> tuple[bool, bool, str]:
-        listed = (node.get("status") or {}).get("images") or ()
+        listed = status_of(node).get("images") or ()
         return (
             not any(image in (each.get("names") or ()) for each in listed),
             LABEL_ROLE_CONTROL_PLANE not in labels_of(node),
@@ -62,7 +62,7 @@ def peers(nodes: Iterable[Object], own_name: str, image: str) -> list[Peer]:
 
 
 def _peer_of(node: Object) -> Peer:
-    status = node.get("status") or {}
+    status = status_of(node)
     endpoint = (status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}
     return Peer(name_of(node), next(iter(internal_ips(node)), ""), endpoint.get("Port") or _PORT)
 

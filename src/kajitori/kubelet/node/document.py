@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
-from kajitori.api.meta import Object, set_condition
+from kajitori.api.meta import Object, set_condition, status_of
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.node_fit import declared_features
 from kajitori.api.times import micro_timestamp, timestamp
@@ -189,14 +189,14 @@ def node_status(
 def extended_resources(node: Object) -> dict[str, str]:
     """Resources that others have added to the Node's capacity: a device plugin's successor, or an administrator by
     hand."""
-    whole = (node.get("status") or {}).get("capacity") or {}
+    whole = status_of(node).get("capacity") or {}
     return {name: amount for name, amount in whole.items() if is_extended(name)}
 
 
 def offer_extended(status: Object, node: Object) -> None:
     """Offer pods everything that others have added to the capacity, and nothing that they have removed again."""
     added = extended_resources(node)
-    gone = [name for name in (node.get("status") or {}).get("allocatable") or () if is_extended(name)]
+    gone = [name for name in status_of(node).get("allocatable") or () if is_extended(name)]
     status["allocatable"] = status["allocatable"] | dict.fromkeys(gone) | added
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import NODE
-from kajitori.api.meta import Object, annotations_of, labels_of
+from kajitori.api.meta import Object, annotations_of, labels_of, status_of
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
@@ -89,7 +89,7 @@ class NodeRegistration:
             return
         if _verdicts(node) == _verdicts(self._node) and extended_resources(node) == extended_resources(self._node):
             return
-        self._node, self._reported = node, node.get("status") or {}
+        self._node, self._reported = node, status_of(node)
         self.changed()
 
     async def run(self) -> None:
@@ -244,4 +244,4 @@ def _revision(node: Object) -> int:
 
 
 def _verdicts(node: Object) -> dict[str, str]:
-    return {c["type"]: c["status"] for c in (node.get("status") or {}).get("conditions") or ()}
+    return {c["type"]: c["status"] for c in status_of(node).get("conditions") or ()}

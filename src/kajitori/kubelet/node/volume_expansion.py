@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM
-from kajitori.api.meta import Object, annotations_of, name_of, uid_of
+from kajitori.api.meta import Object, annotations_of, name_of, status_of, uid_of
 from kajitori.api.objects.claim_resize import ON_NODE, grown, stage_of, with_resize_error, with_stage
 from kajitori.api.objects.local_path import is_sized
 from kajitori.api.values.quantity import compare, value
@@ -108,7 +108,7 @@ def _capacity(volume: Object) -> str:
 
 
 def _status_size(claim: Object) -> str:
-    return ((claim.get("status") or {}).get("capacity") or {}).get("storage") or "0"
+    return (status_of(claim).get("capacity") or {}).get("storage") or "0"
 
 
 def _is_behind_other_nodes(volume: Object, claim: Object, mounted: MountedVolume) -> bool:
@@ -124,7 +124,7 @@ def _is_behind_other_nodes(volume: Object, claim: Object, mounted: MountedVolume
 
 def wanted_size(volume: Object, claim: Object) -> str:
     """The size that the claim does not show yet; "" when there is nothing to do, or it is not this node's turn."""
-    allocated = (claim.get("status") or {}).get("allocatedResources")
+    allocated = status_of(claim).get("allocatedResources")
     size = _capacity(volume)
     if stage_of(claim) or allocated:
         if stage_of(claim) not in ON_NODE:

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
-from kajitori.api.meta import Object, labels_of
+from kajitori.api.meta import Object, labels_of, status_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
 from kajitori.api.objects.pods import SAFE_SYSCTLS, amount, containers_of, host_ports, host_ports_clash, pod_requests
 from kajitori.api.objects.resource_claims import claimed_resources
@@ -67,7 +67,7 @@ def _wrong_system(pod: Object, node: Object | None) -> tuple[str, str] | None:
     if ((pod["spec"].get("os") or {}).get("name") or "linux") != "linux":
         return "PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS"
     if has_strict_groups(pod) and node is not None:
-        features = (node.get("status") or {}).get("features") or {}
+        features = status_of(node).get("features") or {}
         if not features.get("supplementalGroupsPolicy"):
             return "SupplementalGroupsPolicyNotSupported", STRICT_GROUPS_REJECTED
     return None

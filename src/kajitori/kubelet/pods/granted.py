@@ -3,7 +3,7 @@ those that it was granted."""
 
 from collections.abc import Callable
 
-from kajitori.api.meta import Object, condition_of
+from kajitori.api.meta import Object, condition_of, status_of
 from kajitori.api.values.quantity import sub
 
 PENDING, IN_PROGRESS = "PodResizePending", "PodResizeInProgress"
@@ -20,7 +20,7 @@ def as_granted(pod: Object, before: Object) -> Object:
 def as_reported(pod: Object, *, in_force: bool = False) -> Object:
     """The pod with the resources that its own status shows: those that an earlier agent has granted, or with `in_force`
     those that it has also set."""
-    status, spec = pod.get("status") or {}, pod["spec"]
+    status, spec = status_of(pod), pod["spec"]
     reported = {entry["name"]: entry for key in _STATUSES for entry in status.get(key) or ()}
 
     def requests_and_limits(shown: Object) -> tuple[Object, Object]:

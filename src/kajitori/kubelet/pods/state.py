@@ -7,7 +7,7 @@ The worker enters everything that happens into a `PodState`. From it `lifecycle.
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
-from kajitori.api.meta import Object, is_deleting, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, is_deleting, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import ContainerKind, containers_of, is_sidecar, may_restart_all
 from kajitori.api.times import parse_timestamp
 from kajitori.kubelet.pods.holdings import FREED_WHEN_FINISHED, Holding
@@ -281,7 +281,7 @@ class PodState:
 
 def reported_containers(pod: Object) -> Iterator[Object]:
     """Every entry of the container statuses that the object shows."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     for key in ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"):
         yield from status.get(key) or ()
 

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from operator import itemgetter
 
-from kajitori.api.meta import Object, condition_is, condition_of, set_condition
+from kajitori.api.meta import Object, condition_is, condition_of, set_condition, status_of
 from kajitori.api.objects.pod_phase import Progress, next_phase, restarts_after
 from kajitori.api.objects.pods import TERMINAL, is_sidecar, may_restart_all, qos_class
 from kajitori.api.times import timestamp
@@ -114,7 +114,7 @@ def is_own(condition: Object) -> bool:
 
 def known_status(state: PodState) -> Object:
     """The status that we reported last, with the conditions that others have written since."""
-    seen = state.pod.get("status") or {}
+    seen = status_of(state.pod)
     if not state.reported:
         return dict(seen)
     own = [c for c in state.reported.get("conditions") or () if is_own(c)]

@@ -5,7 +5,7 @@ import logging
 
 from kajitori.api.errors import Conflict, Invalid, NotFound, StatusError
 from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, status_of, uid_of
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
@@ -36,7 +36,7 @@ class StatusWriter:
         """
         if self._wanted is not None or not self._revision or int(pod["metadata"]["resourceVersion"]) <= self._revision:
             return False
-        return _own_part(pod.get("status") or {}) != _own_part(self._reported)
+        return _own_part(status_of(pod)) != _own_part(self._reported)
 
     def write(self, pod: Object, status: Object) -> None:
         self._wanted = (pod, status)

@@ -6,7 +6,7 @@ the sidecars that were started after them, until that period is over (KEP-753). 
 
 from collections.abc import Iterator
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.pods import ContainerKind
 from kajitori.kubelet.pods.actions import (
     CreateSandbox,
@@ -76,7 +76,7 @@ def _is_setting_up(state: PodState) -> bool:
 
 def left_to_free(state: PodState) -> tuple[Holding, ...]:
     """The holdings that an ended pod must give back, and still has."""
-    reason = state.end.reason if state.end else (state.pod.get("status") or {}).get("reason")
+    reason = state.end.reason if state.end else status_of(state.pod).get("reason")
     frees_everything = state.is_leaving or state.is_reclaimed or reason in EVICTIONS
     due = FREED_WHEN_EVICTED if frees_everything else FREED_WHEN_FINISHED
     # The runtime may list a container only after the others were removed, if its start was cancelled.

@@ -23,7 +23,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import TERMINAL, ContainerKind, containers_of, is_static
 from kajitori.api.times import parse_timestamp
 from kajitori.kit.backoff import Backoff
@@ -69,7 +69,7 @@ class PodWorker:
         self._known = known
         self.state = PodState(pod, backoff_max_s=context.config.restart_backoff_max_s)
         self._actions = PodActions(context, self.state, self.record_event)
-        self._status = StatusWriter(context.client, context.clock, pod.get("status") or {})
+        self._status = StatusWriter(context.client, context.clock, status_of(pod))
         self._wakeup = asyncio.Event()
         self._must_observe = True
         self._timer: Timer | None = None
@@ -113,7 +113,7 @@ class PodWorker:
         """Set the mirror pod that represents this static pod in the API."""
         if self._mirror is None or uid_of(self._mirror) != uid_of(mirror):
             self._status.close()
-            self._status = StatusWriter(self._context.client, self._context.clock, mirror.get("status") or {})
+            self._status = StatusWriter(self._context.client, self._context.clock, status_of(mirror))
             self._mirror = mirror
             if self.state.reported:
                 self._status.write(mirror, self.state.reported)
@@ -195,7 +195,7 @@ class PodWorker:
     async def run(self) -> None:
         """Runs until the pod is gone from the node and from the API."""
         clock = self._context.clock
-        reported = (self.state.pod.get("status") or {}).get("startTime")
+        reported = status_of(self.state.pod).get("startTime")
         if reported and not is_ending(self.state):
             self._actions.starter.watch_references()
         self.state.started_s = parse_timestamp(reported) if reported else clock.now()

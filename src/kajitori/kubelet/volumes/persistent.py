@@ -1,7 +1,7 @@
 """Finds the PersistentVolume behind a claim, and checks that the pod may use it."""
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
-from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, namespace_of, uid_of
+from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, namespace_of, status_of, uid_of
 from kajitori.api.objects.node_fit import matches_terms
 from kajitori.api.objects.pod_claims import claim_name
 from kajitori.api.well_known import FINALIZER_PVC_PROTECTION
@@ -38,7 +38,7 @@ async def persistent_volume(pod: Object, volume: Object, source: ObjectSource) -
     if is_deleting(claim) and FINALIZER_PVC_PROTECTION not in (claim["metadata"].get("finalizers") or ()):
         raise MissingPart(f"error processing PVC {namespace}/{name}: PVC is being deleted")
     bound_to = claim["spec"].get("volumeName")
-    if not bound_to or (claim.get("status") or {}).get("phase") != "Bound":
+    if not bound_to or status_of(claim).get("phase") != "Bound":
         raise MissingPart(f"PVC {namespace}/{name} is not bound")
     found = await source.get(uid_of(pod), PERSISTENT_VOLUME, "", bound_to)
     if found is None:

@@ -12,7 +12,7 @@ from typing import Any
 
 from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds.core import NODE, POD
-from kajitori.api.meta import Object, condition_of, controller_of, is_deleting, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, condition_of, controller_of, is_deleting, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import is_terminal, node_name, phase
 from kajitori.api.registry import Registry
 from kajitori.apiserver.local_client import LocalClient
@@ -81,7 +81,7 @@ class FullBackend:
         except AlreadyExists:
             if obj["kind"] not in _PREINSTALLED:
                 raise
-            labels = {"metadata": {"labels": obj["metadata"].get("labels") or {}}}
+            labels = {"metadata": {"labels": labels_of(obj)}}
             created = await self.client.patch(resource, name_of(obj), labels, namespace_of(obj) or None)
         if obj["kind"] != "Pod":
             await self.settle()  # admission reads caches, and a new namespace needs its service account

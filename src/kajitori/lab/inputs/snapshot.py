@@ -10,7 +10,17 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.kinds import core, storage
-from kajitori.api.meta import Object, condition_is, controller_of, is_deleting, labels_of, name_of, namespace_of
+from kajitori.api.meta import (
+    Object,
+    condition_is,
+    controller_of,
+    is_deleting,
+    labels_of,
+    name_of,
+    namespace_of,
+    spec_of,
+    status_of,
+)
 from kajitori.api.objects.gpus import GPU, WHOLE
 from kajitori.api.objects.pods import is_terminal, node_name, pod_requests
 from kajitori.api.values.quantity import value
@@ -44,7 +54,7 @@ def _pick(fields: Mapping[str, Any] | None, *names: str) -> Object:
 
 def reduced(obj: Object) -> Object | None:
     """The part of an object that a snapshot keeps; None for a pod that has ended or is being deleted."""
-    kind, spec, status = obj["kind"], obj.get("spec") or {}, obj.get("status") or {}
+    kind, spec, status = obj["kind"], spec_of(obj), status_of(obj)
     metadata = _pick(obj["metadata"], "name", "namespace", "labels", "creationTimestamp")
     if annotations := _pick(obj["metadata"].get("annotations"), *_ANNOTATIONS):
         metadata["annotations"] = annotations
@@ -162,7 +172,7 @@ def _new(obj: Object) -> Object:
 
 def _shape(node: Object) -> NodeShape:
     """A node that is not ready is cordoned. The taints that follow from its conditions are left out."""
-    capacity, spec = node["status"]["allocatable"], node.get("spec") or {}
+    capacity, spec = node["status"]["allocatable"], spec_of(node)
     taints = [_pick(each, "key", "value", "effect") for each in spec.get("taints") or ()]
     pressed = any(each["key"].startswith("node.kubernetes.io/") for each in taints)
     return NodeShape(

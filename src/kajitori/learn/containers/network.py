@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_network
 
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.api.services import load_balancer_addresses
@@ -123,7 +123,7 @@ class Fabric:
 
     def assign_address(self, pod: Object) -> str:
         """From the range of the pod's node; empty if none is free."""
-        if known := (pod.get("status") or {}).get("podIP") or self._addresses.get(uid_of(pod)):
+        if known := status_of(pod).get("podIP") or self._addresses.get(uid_of(pod)):
             return str(known)
         node = self.objects.cached(core.NODE, node_name(pod))
         if node is None or not (cidr := node["spec"].get("podCIDR")):

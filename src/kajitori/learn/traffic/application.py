@@ -3,7 +3,7 @@
 from functools import partial
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, annotations_of, name_of, namespace_of
+from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.expansion import expand, references
 from kajitori.history.config_maps import config_map_users
@@ -21,14 +21,14 @@ SCRIPTED_IMAGE, PLAYGROUND_IMAGE = "simulated://", "playground://"
 
 
 def has_containers(pod: Object) -> bool:
-    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+    statuses = status_of(pod).get("containerStatuses") or ()
     return any(each.get("imageID", "").startswith(PLAYGROUND_IMAGE) for each in statuses)
 
 
 def server_at(pod: Object, port: int) -> Object | Response:
     """The running container that listens on the port. If no container declares a port, the first listens on all."""
     name, containers = name_of(pod), pod["spec"]["containers"]
-    statuses = {each["name"]: each for each in (pod.get("status") or {}).get("containerStatuses") or ()}
+    statuses = {each["name"]: each for each in status_of(pod).get("containerStatuses") or ()}
     if any(not each.get("imageID", "").startswith(SCRIPTED_IMAGE) for each in statuses.values() if each.get("imageID")):
         why = f"Pod {name} runs real containers, and no real request is sent here: use `kubectl port-forward`"
         return failed(Fault.NOT_SIMULATED, why)

@@ -10,7 +10,7 @@ from dataclasses import replace
 from http import HTTPStatus
 
 from kajitori.api.kinds import core, discovery, networking
-from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.ingresses import class_names
 from kajitori.api.objects.pods import is_terminal, node_name
@@ -338,7 +338,7 @@ def _ips(pod: Object) -> list[str]:
     """A mirror pod only shows its node's address."""
     if is_terminal(pod) or is_component_pod(pod):
         return []
-    return [each["ip"] for each in (pod.get("status") or {}).get("podIPs") or ()]
+    return [each["ip"] for each in status_of(pod).get("podIPs") or ()]
 
 
 def _masquerade(response: Response, address: str) -> Response:

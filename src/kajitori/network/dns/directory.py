@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from kajitori.api.kinds.core import SERVICE
-from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.meta import Object, ObjectKey, spec_of
 from kajitori.api.objects.services import cluster_ips
 from kajitori.client.cache import Cache, Informer
 from kajitori.network.addresses import canonical
@@ -43,7 +43,7 @@ class CacheDirectory:
 
 
 def _service_addresses(service: Object) -> Iterable[str]:
-    return [canonical(ip) for ip in cluster_ips(service.get("spec") or {})]
+    return [canonical(ip) for ip in cluster_ips(spec_of(service))]
 
 
 def _endpoint_addresses(piece: Object) -> Iterable[str]:

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.meta import Object, ObjectKey, key_of, status_of
 from kajitori.kit.addresses import Network
 from kajitori.network.family import FAMILIES
 from kajitori.network.gateway.model import Condition, age
@@ -58,7 +58,7 @@ def given_elsewhere(gateways: Iterable[Object]) -> Mapping[ObjectKey, Allocation
     """The own address of each Gateway, as reported by the machine that allocated it: it comes first in the status."""
     found = {}
     for gateway in gateways:
-        present = (gateway.get("status") or {}).get("addresses") or ()
+        present = status_of(gateway).get("addresses") or ()
         found[key_of(gateway)] = Allocation(tuple(address["value"] for address in present[:1]))
     return found
 
@@ -123,6 +123,6 @@ def _wanted(gateway: Object) -> list[str]:
 def _held(gateway: Object, before: Mapping[ObjectKey, Allocation]) -> list[str]:
     """The addresses that a Gateway has and still wants."""
     key, wanted = key_of(gateway), _wanted(gateway)
-    present = (gateway.get("status") or {}).get("addresses") or ()
+    present = status_of(gateway).get("addresses") or ()
     known = before[key].addresses if key in before else [address["value"] for address in present]
     return [address for address in known if address and (not wanted or address in wanted)]

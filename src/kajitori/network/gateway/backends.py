@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.meta import Object, ObjectKey, spec_of
 from kajitori.network.envoy.resources.certificates import Certificate
 from kajitori.network.envoy.resources.clusters import Backend, Upstream, cluster, find_upstream
 from kajitori.network.envoy.resources.settings import Settings
@@ -41,7 +41,7 @@ class Backends:
         if rejected := self._grants.rejection(kind, namespace, "Service", key):
             return rejected
         self.services.add(key)
-        if ((self._world.service(key) or {}).get("spec") or {}).get("type") == "ExternalName":
+        if spec_of(self._world.service(key) or {}).get("type") == "ExternalName":
             said = (
                 f"Service {key} is an ExternalName, which could bypass ReferenceGrants: reference the target Service "
                 "instead"

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from kajitori.api.gateway import kinds
-from kajitori.api.meta import Object, ObjectKey, key_of, set_condition
+from kajitori.api.meta import Object, ObjectKey, key_of, set_condition, status_of
 from kajitori.api.resource import Resource
 from kajitori.network.gateway.addresses import Allocation
 from kajitori.network.gateway.compiler import Compiled
@@ -94,7 +94,7 @@ def statuses(world: GatewayObjects, compiled: Compiled, places: GatewayAddresses
         *_of_routes(world, compiled, now),
         *_of_policies(world, compiled, now),
     )
-    return (wanted for wanted in every if wanted.status != (wanted.document.get("status") or {}))
+    return (wanted for wanted in every if wanted.status != status_of(wanted.document))
 
 
 def _set(status: Object, conditions: Conditions, document: Object, now: str) -> Object:
@@ -113,7 +113,7 @@ def _of_classes(world: GatewayObjects, now: str) -> Iterator[StatusUpdate]:
             accepted = "True", "Accepted", "its Gateways are served"
             if parameters:
                 accepted = "False", "InvalidParameters", f"parameters of kind {parameters['kind']} are not supported"
-            status = _set(found.get("status") or {}, {"Accepted": accepted}, found, now)
+            status = _set(status_of(found), {"Accepted": accepted}, found, now)
             status["supportedFeatures"] = [{"name": name} for name in FEATURES]
             yield StatusUpdate(kinds.GATEWAY_CLASS, found, status)
 
@@ -135,7 +135,7 @@ def _of_gateway(entrance: Entrance, places: GatewayAddresses, now: str) -> Statu
     if parameters := (gateway["spec"].get("infrastructure") or {}).get("parametersRef"):
         said = f"parameters of kind {parameters['kind']} are not supported"
         conditions["Accepted"] = "False", "InvalidParameters", said
-    before = gateway.get("status") or {}
+    before = status_of(gateway)
     present = [c for c in before.get("conditions") or () if c["type"] in conditions or c["type"] not in _PASSING]
     status = _set({**before, "conditions": present}, conditions, gateway, now)
     addresses = [*given.addresses]
@@ -166,7 +166,7 @@ def _summary(listeners: Iterable[Listener], reason: str) -> Conditions:
 
 
 def _listeners(listeners: Iterable[Listener], document: Object, now: str) -> list[Object]:
-    before = {found["name"]: found for found in (document.get("status") or {}).get("listeners") or ()}
+    before = {found["name"]: found for found in status_of(document).get("listeners") or ()}
     return [
         {
             **_set({"conditions": before.get(one.name, {}).get("conditions")}, one.conditions, document, now),
@@ -183,7 +183,7 @@ def _of_listener_sets(world: GatewayObjects, compiled: Compiled, now: str) -> It
         entrance = compiled.entrances.get(parent_of(found))
         if entrance is None:
             continue
-        status = found.get("status") or {}
+        status = status_of(found)
         if may_join(entrance.gateway, found, world):
             listeners = entrance.sets[key_of(found)][1]
             status = _set(status, _summary(listeners, "ListenersNotValid"), found, now)
@@ -226,7 +226,7 @@ def _shared(
     most: int | None = None,
 ) -> Object:
     """A status with a list to which several controllers add entries, as long as it has fewer than `most`."""
-    before = (document.get("status") or {}).get(field) or []
+    before = status_of(document).get(field) or []
     kept = [entry for entry in before if entry.get("controllerName") != kinds.CONTROLLER]
     own = [entry for entry in before if entry.get("controllerName") == kinds.CONTROLLER]
     for (name, reference), conditions in wanted:
@@ -236,5 +236,5 @@ def _shared(
         kept.append({name: reference, "controllerName": kinds.CONTROLLER, "conditions": new["conditions"]})
     kept = kept[:most]
     if len(kept) == len(before) and all(entry in before for entry in kept):
-        return document.get("status") or {}
+        return status_of(document)
     return {field: kept}

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, spec_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX, class_of
 from kajitori.network.envoy.resources.certificates import covers
 from kajitori.network.envoy.resources.clusters import Backend
@@ -36,7 +36,7 @@ def by_age(ingresses: Iterable[Object]) -> list[Object]:
 
 def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lambda settings: settings) -> Reading:
     """`complete` adds what the settings need from other objects."""
-    owner, spec = key_of(ingress), ingress.get("spec") or {}
+    owner, spec = key_of(ingress), spec_of(ingress)
     settings, complaints = read_settings(annotations_of(ingress), owner.namespace)
     hosts = [_host_of(entry) for entry in spec.get("rules") or ()]
     if settings.client_auth and ("" in hosts or not hosts):
@@ -80,7 +80,7 @@ def read_unserved(ingress: Object, reason: str) -> Reading:
     if not any(may_restrict_access(name.rpartition("/")[2], text) for name, text in annotations_of(ingress).items()):
         return Reading()
     of_host = any(NGINX_PREFIX + name in annotations_of(ingress) for name in ("auth-tls-secret", "server-snippet"))
-    owner, spec, settings = key_of(ingress), ingress.get("spec") or {}, Settings(closed=reason, closes_host=of_host)
+    owner, spec, settings = key_of(ingress), spec_of(ingress), Settings(closed=reason, closes_host=of_host)
     rules = [_closed(rule, reason) for rule in _path_rules(spec, owner, settings)]
     bare = _without_rules([_host_of(entry) for entry in spec.get("rules") or ()], rules)
     return Reading((*rules, *(_host_rule(host, owner, settings) for host in bare)))

@@ -7,7 +7,7 @@ import base64
 from collections.abc import Callable
 from dataclasses import replace
 
-from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.meta import Object, ObjectKey, spec_of
 from kajitori.network.envoy.resources.certificates import ca_subjects, read_ca_bundle, read_crl, read_pair
 from kajitori.network.envoy.resources.clusters import (
     Backend,
@@ -128,7 +128,7 @@ class References:
         )
 
     def _in_cluster(self, key: ObjectKey, port: int, protocol: str) -> Upstream:
-        spec = (self.service(key) or {}).get("spec") or {}
+        spec = spec_of(self.service(key) or {})
         if spec.get("clusterIP") == "None":
             return Upstream(f"{key}/pods/{port}/{protocol}", "", port, protocol, "", key, fixed_port=port)
         found = find_upstream(Backend(*key, str(port)), self.service, Settings(protocol=protocol), self.cluster_domain)

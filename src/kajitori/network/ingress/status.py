@@ -5,7 +5,7 @@ from collections.abc import Iterable
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.networking import INGRESS
-from kajitori.api.meta import Object, key_of, name_of, namespace_of
+from kajitori.api.meta import Object, key_of, name_of, namespace_of, status_of
 from kajitori.client.interface import Client, Disconnected, PatchType
 
 logger = logging.getLogger(__name__)
@@ -16,7 +16,7 @@ def wanted_status(addresses: Iterable[str]) -> list[Object]:
 
 
 def has_status(ingress: Object, wanted: list[Object]) -> bool:
-    found = ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress") or []
+    found = (status_of(ingress).get("loadBalancer") or {}).get("ingress") or []
     return [{"ip": entry.get("ip")} for entry in found] == wanted
 
 

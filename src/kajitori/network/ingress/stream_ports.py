@@ -9,7 +9,7 @@ import socket
 from collections.abc import Callable, Iterable, Mapping
 
 from kajitori.api.kinds.core import CONFIG_MAP
-from kajitori.api.meta import Object, ObjectKey, condition_is, key_of
+from kajitori.api.meta import Object, ObjectKey, condition_is, key_of, spec_of
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import Clock
@@ -92,7 +92,7 @@ def _node_ports(services: Iterable[Object]) -> dict[tuple[str, int], ObjectKey]:
     return {
         (port.get("protocol") or TCP, port["nodePort"]): key_of(service)
         for service in services
-        for port in (service.get("spec") or {}).get("ports") or ()
+        for port in spec_of(service).get("ports") or ()
         if port.get("nodePort")
     }
 
@@ -104,7 +104,7 @@ def _balanced_ports(services: Iterable[Object]) -> dict[tuple[str, int], ObjectK
         (port.get("protocol") or TCP, port["port"]): key_of(service)
         for service in services
         if condition_is(service, "kajitori.io/LoadBalancer", "True")
-        for port in (service.get("spec") or {}).get("ports") or ()
+        for port in spec_of(service).get("ports") or ()
     }
 
 

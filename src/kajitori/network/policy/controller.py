@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from kajitori.api.errors import BadRequest, StatusError
 from kajitori.api.kinds.networking import NETWORK_POLICY
-from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import is_static
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.client.events import EventRecorder
@@ -153,7 +153,7 @@ class PolicyController:
 
 
 def _has_run(pod: Object) -> bool:
-    status = pod.get("status") or {}
+    status = status_of(pod)
     containers = (*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ()))
     return any(container.get("containerID") for container in containers)
 

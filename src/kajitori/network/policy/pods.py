@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from kajitori.api.meta import Object, annotations_of, labels_of, uid_of
+from kajitori.api.meta import Object, annotations_of, labels_of, status_of, uid_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.network.family import IPV4, IPFamily
@@ -23,7 +23,7 @@ def only_metadata(document: Object) -> Object:
 
 def trim(document: Object) -> Object:
     """A Pod with only the fields that are read here."""
-    spec, status = document["spec"], document.get("status") or {}
+    spec, status = document["spec"], status_of(document)
     named = [port for port in _ports(document) if port.get("name")]
     kept = only_metadata(document)
     if mirrored := annotations_of(document).get(ANNOTATION_MIRROR_POD):
@@ -42,7 +42,7 @@ def pod_of(document: Object, ips: Sequence[str] = (), family: IPFamily = IPV4) -
     """None for a pod without an address of its own in this family. `ips` are its addresses if the status does not have
     them yet."""
     spec = document["spec"]
-    ips = ips or [entry["ip"] for entry in (document.get("status") or {}).get("podIPs") or ()]
+    ips = ips or [entry["ip"] for entry in status_of(document).get("podIPs") or ()]
     ip = next((ip for ip in ips if family.has(ip)), "")
     if not ip or spec.get("hostNetwork") or is_terminal(document):
         return None

@@ -5,7 +5,7 @@ import json
 from collections.abc import Awaitable, Callable, Collection
 from http import HTTPStatus
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.times import timestamp
 from kajitori.kit.clock import Clock
 from kajitori.kit.http_messages import Request, Response
@@ -48,7 +48,7 @@ class ProxyHealth:
         node = self._node()
         if node is None or node["metadata"].get("deletionTimestamp"):
             return False
-        return all(taint.get("key") != _LEAVING for taint in (node.get("spec") or {}).get("taints") or ())
+        return all(taint.get("key") != _LEAVING for taint in spec_of(node).get("taints") or ())
 
     def page(self, counter: Counter, *, of_node: bool) -> Callable[[Request], Awaitable[Response]]:
         """`of_node` is true for /healthz, which also considers the node, and false for /livez."""

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any
 
-from kajitori.api.meta import Object, annotations_of, key_of, labels_of
+from kajitori.api.meta import Object, annotations_of, key_of, labels_of, spec_of, status_of
 from kajitori.api.objects.services import cluster_ips
 from kajitori.api.well_known import ANNOTATION_SOURCE_RANGES
 from kajitori.kit.addresses import Network, with_port
@@ -139,14 +139,14 @@ def udp_endpoints(
 
 def health_check_port(service: Object) -> int:
     """The port where load balancers ask whether this node has endpoints; 0 when they need not ask."""
-    spec = service.get("spec") or {}
+    spec = spec_of(service)
     if spec.get("type") != "LoadBalancer" or spec.get("externalTrafficPolicy") != "Local":
         return 0
     return int(spec.get("healthCheckNodePort") or 0)
 
 
 def _cluster_ips_in(service: Object, family: IPFamily) -> list[str]:
-    return [family.written(ip) for ip in family.of(cluster_ips(service.get("spec") or {}))]
+    return [family.written(ip) for ip in family.of(cluster_ips(spec_of(service)))]
 
 
 def _external_ips(service: Object, family: IPFamily) -> list[str]:
@@ -257,7 +257,7 @@ def load_balancer_ips(service: Object, family: IPFamily = IPV4) -> list[str]:
     """The addresses in the status whose traffic reaches the nodes unchanged (ipMode VIP, the default)."""
     if service["spec"].get("type") != "LoadBalancer":
         return []
-    ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    ingress = (status_of(service).get("loadBalancer") or {}).get("ingress") or ()
     found = family.of(i["ip"] for i in ingress if i.get("ip") and i.get("ipMode", "VIP") == "VIP")
     return [family.written(ip) for ip in found]
 

@@ -7,7 +7,7 @@ from contextlib import suppress
 from kajitori.api.errors import Conflict, NotFound, StatusError
 from kajitori.api.kinds.core import POD
 from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
-from kajitori.api.meta import Object, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, is_deleting, key_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.resource_claims import FINALIZER, ClaimProblem, allocation_of, as_consumer
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Disconnected, PatchType
@@ -40,7 +40,7 @@ class ClaimWriter:
             created = await self._create(claims.extended)
             await self._reserve(created, claims.allocations[self._pod.uid])
             status = {"resourceClaimName": name_of(created), "requestMappings": claims.extended.mappings}
-        if status != (self._pod.document.get("status") or {}).get("extendedResourceClaimStatus"):
+        if status != status_of(self._pod.document).get("extendedResourceClaimStatus"):
             patch = {"metadata": {"uid": self._pod.uid}, "status": {"extendedResourceClaimStatus": status}}
             async with self._handle.writes:
                 await self._handle.client.patch(POD, self._pod.name, patch, self._pod.namespace, subresource="status")

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, spec_of, uid_of
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.api.objects.resource_claims import CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM_ANNOTATION
 from kajitori.api.values.quantity import value
@@ -23,7 +23,7 @@ def classes_by_resource(classes: Iterable[Object]) -> dict[str, str]:
     by_name = sorted(classes, key=name_of, reverse=True) if enabled("DRAExtendedResource") else []
     for each in sorted(by_name, key=lambda each: each["metadata"].get("creationTimestamp") or ""):
         found[CLASS_RESOURCE_PREFIX + name_of(each)] = name_of(each)
-        if resource := (each.get("spec") or {}).get("extendedResourceName"):
+        if resource := spec_of(each).get("extendedResourceName"):
             found[resource] = name_of(each)
     return found
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, key_of, name_of
+from kajitori.api.meta import Object, key_of, name_of, spec_of
 from kajitori.api.objects.resource_claims import ClaimProblem
 
 
@@ -34,7 +34,7 @@ class Option:
     def selectors(self, claim: "Claim") -> Iterator[tuple[str, int, str]]:
         """The owner, index and expression of each selector, those of the class first."""
         for owner, holder in (
-            (f"class {name_of(self.device_class)}", self.device_class.get("spec") or {}),
+            (f"class {name_of(self.device_class)}", spec_of(self.device_class)),
             (f"claim {claim}", self.spec),
         ):
             for index, selector in enumerate(holder.get("selectors") or ()):
@@ -52,7 +52,7 @@ class Claim:
 
 
 def device_spec(claim: Object) -> Object:
-    return (claim.get("spec") or {}).get("devices") or {}
+    return spec_of(claim).get("devices") or {}
 
 
 def names_option(names: list[str] | None, option: str) -> bool:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Sequence
 
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, spec_of
 from kajitori.scheduler.devices.allocator import Pick
 from kajitori.scheduler.devices.requests import device_spec, names_option
 
@@ -38,7 +38,7 @@ def _class_config(picks: Sequence[Pick]) -> Iterator[Object]:
     options = list(dict.fromkeys(pick.option for pick in picks))
     for name, device_class in {name_of(option.device_class): option.device_class for option in options}.items():
         requests = [option.name for option in options if name_of(option.device_class) == name]
-        for config in (device_class.get("spec") or {}).get("config") or ():
+        for config in spec_of(device_class).get("config") or ():
             yield {"source": "FromClass", "requests": requests, **config}
 
 

@@ -4,7 +4,7 @@ from collections import Counter
 from typing import TypeVar
 
 from kajitori.api.cel.errors import CelError
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, spec_of
 from kajitori.api.objects.resource_claims import allocated_devices
 from kajitori.api.values.quantity import parse
 from kajitori.scheduler.devices.pools import CounterId, DeviceId, Pool, PoolId, Reach, device_of
@@ -38,7 +38,7 @@ class Usage:
         """The number of a class's devices that are in use, and of all its devices. Zeros if a selector fails."""
         devices = reach.devices
         try:
-            for selector in (device_class.get("spec") or {}).get("selectors") or ():
+            for selector in spec_of(device_class).get("selectors") or ():
                 text = selector["cel"]["expression"]
                 devices = tuple(d for d in devices if (d.selected[text] if text in d.selected else d.evaluate(text)[0]))
         except CelError:

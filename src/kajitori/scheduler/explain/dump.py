@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from kajitori.api.meta import name_of, uid_of
+from kajitori.api.meta import name_of, status_of, uid_of
 from kajitori.scheduler.framework import Cluster
 from kajitori.scheduler.model.node_table import BASIC_RESOURCES, Column
 from kajitori.scheduler.model.pod_view import PodView
@@ -70,7 +70,7 @@ def _resources(columns: Mapping[str, Column], row: int | None) -> str:
 
 
 def _pod(pod: PodView) -> str:
-    status = pod.document.get("status") or {}
+    status = status_of(pod.document)
     return (
         f"name: {pod.name}, namespace: {pod.namespace}, uid: {pod.uid}, phase: {status.get('phase', '')}, "
         f"nominated node: {status.get('nominatedNodeName') or ''}"

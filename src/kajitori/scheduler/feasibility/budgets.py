@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kajitori.api.kinds import policy
-from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.meta import Object, ObjectKey, key_of, status_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.selectors.indexes import SelectorIndex
@@ -59,7 +59,7 @@ class Budgets(Tracker):
         return violating, harmless
 
     def _put(self, document: Object) -> None:
-        key, status = key_of(document), document.get("status") or {}
+        key, status = key_of(document), status_of(document)
         selector = from_label_selector(document["spec"].get("selector"))
         if selector.empty:  # as in upstream's scheduler, it covers no pod
             self._drop(key)

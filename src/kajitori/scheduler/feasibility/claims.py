@@ -2,7 +2,17 @@
 
 from collections.abc import Iterator
 
-from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, labels_of, name_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    annotations_of,
+    is_deleting,
+    key_of,
+    labels_of,
+    name_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values.quantity import value
 from kajitori.api.well_known import (
@@ -28,7 +38,7 @@ def _usable(pod: PodView, name: str, ephemeral: bool, cluster: Cluster) -> Objec
         raise Unschedulable(f'waiting for ephemeral volume controller to create the persistentvolumeclaim "{name}"')
     if claim is None:
         raise Unschedulable(f'persistentvolumeclaim "{name}" not found')
-    if (claim.get("status") or {}).get("phase") == "Lost":
+    if status_of(claim).get("phase") == "Lost":
         volume = volume_name(claim)
         raise Unschedulable(f'persistentvolumeclaim "{name}" bound to non-existent persistentvolume "{volume}"')
     if is_deleting(claim):
@@ -138,7 +148,7 @@ def _is_meant_for(volume: Object, claim: Object, cluster: Cluster) -> bool:
 
 def _is_free(volume: Object, cluster: Cluster) -> bool:
     taken = volume["spec"].get("claimRef") or name_of(volume) in cluster.reserved_volumes
-    return not taken and (volume.get("status") or {}).get("phase") == "Available"
+    return not taken and status_of(volume).get("phase") == "Available"
 
 
 def _size(volume: Object) -> int:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from kajitori.api.meta import condition_of
+from kajitori.api.meta import condition_of, status_of
 from kajitori.kit.once import once
 from kajitori.scheduler.feasibility.budgets import Budgets
 from kajitori.scheduler.feasibility.filtering import availability, away, nominated_before, placed
@@ -262,4 +262,4 @@ def _best(candidates: list[_Candidate]) -> _Candidate:
 
 def _rank(pod: PodView) -> tuple[int, str]:
     """A sort key with the more important pod first: by priority, then by how long it has run."""
-    return -pod.priority, (pod.document.get("status") or {}).get("startTime") or _NOT_STARTED
+    return -pod.priority, status_of(pod.document).get("startTime") or _NOT_STARTED

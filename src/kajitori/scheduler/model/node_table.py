@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from kajitori.api.meta import Object, ObjectKey, labels_of, name_of
+from kajitori.api.meta import Object, ObjectKey, labels_of, name_of, spec_of, status_of
 from kajitori.api.objects.pods import HostPort, amounts
 from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.model.row_cache import ChangeLog, Response, RowCache, Rows
@@ -230,7 +230,7 @@ class NodeTable:
         self._row_watchers.append(watcher)
 
     def put_node(self, node: Object) -> None:
-        name, spec, status = name_of(node), node.get("spec") or {}, node.get("status") or {}
+        name, spec, status = name_of(node), spec_of(node), status_of(node)
         if (row := self._row_of.get(name)) is None:
             row = self.rows
             self._resize(row + 1)

@@ -6,7 +6,7 @@ from functools import lru_cache
 
 import orjson
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.pods import (
     Amounts,
     HostPort,
@@ -109,7 +109,7 @@ def needs_of(pod: Object) -> Needs:
 
 def needs_follow_status(pod: Object) -> bool:
     """Whether a resize is in progress. Otherwise a pod's needs follow from its spec."""
-    return bool((pod.get("status") or {}).get("containerStatuses")) and may_be_resizing(pod)
+    return bool(status_of(pod).get("containerStatuses")) and may_be_resizing(pod)
 
 
 def _needs_in(spec: Object) -> Needs:

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 
 import numpy as np
 
-from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
+from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of, spec_of
 from kajitori.api.well_known import LABEL_BETA_REGION, LABEL_BETA_ZONE, LABEL_REGION, LABEL_ZONE
 from kajitori.scheduler.feasibility import claims
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Unschedulable, first_reasons
@@ -121,7 +121,7 @@ def _with_drivers(drivers: Iterable[str], cluster: Cluster) -> Iterator[tuple[st
 
 
 def _limits(csi_node: Object) -> dict[str, int]:
-    drivers = (csi_node.get("spec") or {}).get("drivers") or ()
+    drivers = spec_of(csi_node).get("drivers") or ()
     counts = {driver["name"]: (driver.get("allocatable") or {}).get("count") for driver in drivers}
     return {name: count for name, count in counts.items() if count is not None}
 

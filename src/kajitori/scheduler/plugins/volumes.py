@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, name_of, uid_of
 from kajitori.api.well_known import ANNOTATION_BOUND_BY_CONTROLLER, ANNOTATION_SELECTED_NODE
 from kajitori.kit.clock import within
 from kajitori.scheduler.feasibility import claims
@@ -182,7 +182,7 @@ async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handl
             return
         for key in planned.made:
             claim = cluster.claims.get(key, {"metadata": {}})
-            if (claim["metadata"].get("annotations") or {}).get(ANNOTATION_SELECTED_NODE) == node:
+            if annotations_of(claim).get(ANNOTATION_SELECTED_NODE) == node:
                 reported.add(key)
             elif key in reported:
                 done.set_exception(VolumesNotBound(f'provisioning failed for PVC "{key.name}"'))

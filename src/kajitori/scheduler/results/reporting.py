@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from kajitori.api.errors import Conflict, NotFound
 from kajitori.api.kinds import core
 from kajitori.api.kinds.pod_groups import POD_GROUP, scheduled_condition
-from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition
+from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition, status_of
 from kajitori.api.times import timestamp
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.client.interface import Client, PatchType
@@ -40,7 +40,7 @@ class Reporter:
         status: Object = {}
         if (before.get("status"), before.get("reason"), before.get("message")) != ("False", reason, message):
             status["conditions"] = [self._condition(pod, "PodScheduled", "False", reason, message, before)]
-        if ((pod.document.get("status") or {}).get("nominatedNodeName") or "") != nominated_node:
+        if (status_of(pod.document).get("nominatedNodeName") or "") != nominated_node:
             status["nominatedNodeName"] = nominated_node or None
         if status:
             await self._patch(pod, status)
@@ -66,7 +66,7 @@ class Reporter:
 
     async def nominated(self, pod: PodView, node: str) -> None:
         """Write into the pod's status which node it is meant for, or that there is none any more."""
-        if ((pod.document.get("status") or {}).get("nominatedNodeName") or "") != node:
+        if (status_of(pod.document).get("nominatedNodeName") or "") != node:
             pod.renew(await self._patch(pod, {"nominatedNodeName": node or None}))
 
     async def group_attempted(self, group: Object, reason: str, message: str) -> None:
@@ -74,7 +74,7 @@ class Reporter:
         kind = scheduled_condition(group)
         wanted = {"type": kind, "status": "False" if message else "True", "reason": reason, "message": message}
         for is_last in (False, False, True):
-            conditions = [dict(each) for each in (group.get("status") or {}).get("conditions") or ()]
+            conditions = [dict(each) for each in status_of(group).get("conditions") or ()]
             if condition_is(group, kind) or not set_condition(conditions, wanted, timestamp(self._clock.now())):
                 return
             try:

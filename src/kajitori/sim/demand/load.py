@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.meta import Object, annotations_of, namespace_of
+from kajitori.api.meta import Object, annotations_of, namespace_of, spec_of
 from kajitori.api.yaml_documents import YamlError, load_yaml
 from kajitori.configuration.section import BadConfiguration, Section, duration_s
 from kajitori.sim.demand.series import SHAPES, Series, read_shape
@@ -70,7 +70,7 @@ def load_of(service: Object, start_s: float = 0.0) -> Load | None:
         raise BadConfiguration(f"{REQUEST_CPU}: must be the CPU time of a request, such as 20ms, and at most 1h")
     if LOAD not in annotations:
         return None
-    spec = service.get("spec") or {}
+    spec = spec_of(service)
     ports = spec.get("ports") or [{}]
     return Load(
         namespace=namespace_of(service),

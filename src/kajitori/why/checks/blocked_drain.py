@@ -1,13 +1,12 @@
 """A cordoned node cannot be drained, or a PodDisruptionBudget would block any drain."""
 
 from kajitori.api.kinds import core, policy
-from kajitori.api.meta import Object, controller_of, key_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, controller_of, key_of, labels_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import is_active
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.status import status_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
 from kajitori.why.view import View, selected

@@ -1,12 +1,12 @@
 """A PersistentVolumeClaim has not reached the size that it requests. One that waits for its first pod gets a note."""
 
 from kajitori.api.kinds import core, storage
-from kajitori.api.meta import Object, condition_is
+from kajitori.api.meta import Object, condition_is, status_of
 from kajitori.api.values import quantity
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.facts.claims import users_of
 from kajitori.why.facts.containers import RECENT_S
-from kajitori.why.facts.status import last_written, quoted, state_since, status_of
+from kajitori.why.facts.status import last_written, quoted, state_since
 from kajitori.why.view import View
 
 _SIZE = "it requests {wanted}, but has {actual}"

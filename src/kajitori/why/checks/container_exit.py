@@ -3,7 +3,7 @@
 import re
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Finding, Findings, Rank, Text, check
@@ -12,7 +12,7 @@ from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import KNOWN_ERRORS, Failure, failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.settings import read_program
-from kajitori.why.facts.status import GRACE_S, status_of
+from kajitori.why.facts.status import GRACE_S
 from kajitori.why.view import View
 
 _EXITED = "container {container} (restarts: {restarts}) exited with code {code}"

@@ -3,7 +3,7 @@
 import json
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_is, controller_of
+from kajitori.api.meta import Object, condition_is, controller_of, status_of
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Evidence
@@ -11,7 +11,7 @@ from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import GRACE_S, event_age_s, state_since, status_of
+from kajitori.why.facts.status import GRACE_S, event_age_s, state_since
 from kajitori.why.view import View
 
 

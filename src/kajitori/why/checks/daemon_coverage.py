@@ -1,12 +1,11 @@
 """A DaemonSet has no pod on some nodes, because it does not tolerate their taints."""
 
 from kajitori.api.kinds import apps, core
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
 from kajitori.api.well_known import LABEL_ROLE_PREFIX
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.status import status_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import template_of
 from kajitori.why.view import View

@@ -5,7 +5,7 @@ import re
 from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
@@ -15,7 +15,7 @@ from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.services import intended_port, pods_of, port_of, selector_of
-from kajitori.why.facts.status import is_healthy, status_of
+from kajitori.why.facts.status import is_healthy
 from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End
 from kajitori.why.view import Unreadable, View

@@ -8,14 +8,14 @@ from fnmatch import fnmatchcase
 import orjson
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.images import full_repository, parse_image
 from kajitori.why.check import Finding, Findings, Text, check, unrecognized
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.names import closest, elsewhere, listed
-from kajitori.why.facts.status import quoted, status_of
+from kajitori.why.facts.status import quoted
 from kajitori.why.repairs import Command, edit_pods
 from kajitori.why.view import Unreadable, View
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 from functools import partial
 
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.objects.ingresses import class_names, class_of, named_by
 from kajitori.api.well_known import ANNOTATION_INGRESS_CLASS
 from kajitori.network.envoy.resources.notices import ANNOTATION, BAD_PATH, CLOSED
@@ -13,7 +13,7 @@ from kajitori.network.ingress.ingress_rules import read_ingress, route
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import State
 from kajitori.why.facts.names import closest, listed
-from kajitori.why.facts.status import GRACE_S, age_s, last_written, quoted, status_of
+from kajitori.why.facts.status import GRACE_S, age_s, last_written, quoted
 from kajitori.why.ingress_routes import USUAL_CLASSES, with_unread_ca
 from kajitori.why.reader import last_seen
 from kajitori.why.repairs import patch

@@ -4,13 +4,13 @@ import re
 from datetime import UTC, datetime
 
 from kajitori.api.kinds import batch
-from kajitori.api.meta import Object, condition_is, name_of, namespace_of
+from kajitori.api.meta import Object, condition_is, name_of, namespace_of, status_of
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.cron import parse_cron
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.containers import quote_commands
 from kajitori.why.facts.creation import owned_by
-from kajitori.why.facts.status import quoted, status_of
+from kajitori.why.facts.status import quoted
 from kajitori.why.kinds import is_a
 from kajitori.why.reader import last_seen
 from kajitori.why.repairs import template_of

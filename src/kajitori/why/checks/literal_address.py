@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Mapping
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.addresses import addresses_of
@@ -14,7 +14,7 @@ from kajitori.why.facts.errors import Failure, failure_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import port_numbers, selects
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import state_since, status_of
+from kajitori.why.facts.status import state_since
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.view import View

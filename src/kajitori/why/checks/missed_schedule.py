@@ -4,12 +4,12 @@ from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
 from kajitori.api.kinds import batch
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.api.values.cron import parse_cron
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import State
-from kajitori.why.facts.status import GRACE_S, status_of
+from kajitori.why.facts.status import GRACE_S
 from kajitori.why.view import View
 
 

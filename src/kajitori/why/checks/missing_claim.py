@@ -3,12 +3,11 @@
 from functools import partial
 
 from kajitori.api.kinds import core, dynamic_resources
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import phase
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, listed, similar_object
-from kajitori.why.facts.status import status_of
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
 

@@ -1,10 +1,10 @@
 """A StatefulSet does not replace a pod that is not ready, even if its template has been corrected."""
 
 from kajitori.api.kinds import apps, core
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.facts.status import is_healthy, partition_of, status_of
+from kajitori.why.facts.status import is_healthy, partition_of
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import delete
 from kajitori.why.view import View

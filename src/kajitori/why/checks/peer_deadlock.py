@@ -4,12 +4,12 @@ import re
 from functools import partial
 
 from kajitori.api.kinds import apps, core
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
-from kajitori.why.facts.status import is_healthy, state_since, status_of
+from kajitori.why.facts.status import is_healthy, state_since
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import patch, put
 from kajitori.why.view import View

@@ -3,11 +3,10 @@
 import re
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_of
+from kajitori.api.meta import Object, condition_of, status_of
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.why.check import Finding, Findings, Rank, Text, check, unrecognized
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.status import status_of
 from kajitori.why.view import View
 
 _EVENTS = {

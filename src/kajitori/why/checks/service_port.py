@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, controller_of
+from kajitori.api.meta import Object, controller_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
@@ -17,7 +17,7 @@ from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import is_healthy, state_since, status_of
+from kajitori.why.facts.status import is_healthy, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import patch
 from kajitori.why.view import View

@@ -1,7 +1,7 @@
 """A Service has ready pods, but a NetworkPolicy or its internalTrafficPolicy keeps clients from them."""
 
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, condition_of, controller_of, name_of, namespace_of
+from kajitori.api.meta import Object, condition_of, controller_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of, node_name
 from kajitori.network.policy.documents import Direction
 from kajitori.why.check import Finding, Findings, Text, check
@@ -10,7 +10,7 @@ from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import may_be_unused, pods_of, ready_endpoints
-from kajitori.why.facts.status import is_healthy, state_since, status_of
+from kajitori.why.facts.status import is_healthy, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End, policy_hop
 from kajitori.why.view import View

@@ -6,12 +6,12 @@ from itertools import islice
 
 from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref, State
 from kajitori.why.facts.containers import RECENT_S
 from kajitori.why.facts.operators import operators_of
-from kajitori.why.facts.status import state_since, status_of
+from kajitori.why.facts.status import state_since
 from kajitori.why.kinds import WORKLOADS, is_a, is_custom
 from kajitori.why.view import View
 

@@ -1,14 +1,14 @@
 """An object is not removed, because of a finalizer, a user of its volume, or the content of its namespace."""
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of
+from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, status_of
 from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref, State
 from kajitori.why.facts.claims import users_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.operators import operators_of
-from kajitori.why.facts.status import GRACE_S, state_since, status_of
+from kajitori.why.facts.status import GRACE_S, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a, is_custom
 from kajitori.why.view import View, read_each

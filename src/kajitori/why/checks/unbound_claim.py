@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from kajitori.api.kinds import core, storage
-from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, labels_of, name_of
+from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, labels_of, name_of, status_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values import quantity
@@ -12,7 +12,7 @@ from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.claims import KINDS, claims_of, default_class, pending_claims, users_of, volumes_for
 from kajitori.why.facts.names import closest, listed
-from kajitori.why.facts.status import quoted, state_since, status_of
+from kajitori.why.facts.status import quoted, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import put, recreate
 from kajitori.why.view import View

@@ -3,12 +3,12 @@
 An object that looks healthy is reported if a warning is newer than its last change; in a scan, if that repeats."""
 
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, condition_is, condition_of, namespace_of, uid_of
+from kajitori.api.meta import Object, condition_is, condition_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.status import event_age_s, is_idle, last_written, quoted, state_since, status_of, summary_of
+from kajitori.why.facts.status import event_age_s, is_idle, last_written, quoted, state_since, summary_of
 from kajitori.why.kinds import is_a, is_custom, workload_kind
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View

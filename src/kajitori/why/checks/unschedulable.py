@@ -4,7 +4,7 @@ import json
 
 from kajitori.api.kinds import core
 from kajitori.api.kinds.pod_groups import pod_group_of
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import Object, annotations_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.api.well_known import ANNOTATION_LIMIT_RANGER
 from kajitori.why.check import Finding, Findings, Rank, Text, check
@@ -12,7 +12,7 @@ from kajitori.why.explanation import Evidence, State
 from kajitori.why.facts.names import listed, pairs
 from kajitori.why.facts.placement import outranking, placement
 from kajitori.why.facts.scheduling import ask_scheduler, decision_of, is_unscheduled, rejection_of
-from kajitori.why.facts.status import age_s, quoted, state_since, status_of
+from kajitori.why.facts.status import age_s, quoted, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View

@@ -1,12 +1,11 @@
 """An object has no effect or no capacity left, such as a NetworkPolicy without pods or a full quota."""
 
 from kajitori.api.kinds import certificates, core, networking
-from kajitori.api.meta import Object, namespace_of
+from kajitori.api.meta import Object, namespace_of, status_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values import quantity
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.status import status_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
 from kajitori.why.view import View, selected

@@ -3,14 +3,14 @@
 import re
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, namespace_of
+from kajitori.api.meta import Object, labels_of, namespace_of, status_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import Address, addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.services import pods_of, selects
-from kajitori.why.facts.status import is_healthy, state_since, status_of
+from kajitori.why.facts.status import is_healthy, state_since
 from kajitori.why.view import View
 
 _LOOPBACK = re.compile(r"(?:localhost|127\.0\.0\.1)\b.{0,30}?\b(\d{2,5})\b")

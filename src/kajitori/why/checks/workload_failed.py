@@ -1,11 +1,11 @@
 """A Job has failed, a rollout has exceeded its deadline, no node can run a DaemonSet, or no controller acts."""
 
 from kajitori.api.kinds import batch
-from kajitori.api.meta import Object, condition_is, condition_of
+from kajitori.api.meta import Object, condition_is, condition_of, status_of
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.facts.containers import quote_commands
 from kajitori.why.facts.names import pairs
-from kajitori.why.facts.status import is_idle, last_written, state_since, status_of
+from kajitori.why.facts.status import is_idle, last_written, state_since
 from kajitori.why.kinds import WORKLOADS, is_a
 from kajitori.why.repairs import template_of
 from kajitori.why.view import View

@@ -3,10 +3,10 @@
 A scan reports only a paused rollout that is incomplete."""
 
 from kajitori.api.kinds import apps
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.status import partition_of, status_of, summary_of
+from kajitori.why.facts.status import partition_of, summary_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import WORKLOADS, is_a
 from kajitori.why.repairs import is_updated_on_delete

@@ -3,11 +3,10 @@
 from collections.abc import Hashable, Iterable
 
 from kajitori.api.kinds import core, storage
-from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
+from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of, status_of
 from kajitori.api.objects.pod_references import targets_of_pod
 from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.api.well_known import ANNOTATION_DEFAULT_STORAGE_CLASS
-from kajitori.why.facts.status import status_of
 from kajitori.why.kinds import is_a
 from kajitori.why.view import View
 

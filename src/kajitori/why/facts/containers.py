@@ -6,11 +6,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.pods import is_sidecar, node_name, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.why.explanation import Evidence
-from kajitori.why.facts.status import status_of
 from kajitori.why.repairs import Command, Edit, edit_pods
 from kajitori.why.view import View
 

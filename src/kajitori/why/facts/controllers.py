@@ -2,11 +2,10 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.ingresses import CONTROLLER, class_of
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.status import status_of
 from kajitori.why.view import Unreadable, View
 
 _POLICIES = {

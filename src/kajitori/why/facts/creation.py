@@ -1,11 +1,11 @@
 """Why a controller cannot create its objects."""
 
 from kajitori.api.kinds import apps, batch, core
-from kajitori.api.meta import Object, condition_is, condition_of, name_of
+from kajitori.api.meta import Object, condition_is, condition_of, name_of, status_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.services import WEBHOOKS
-from kajitori.why.facts.status import status_of, summary_of
+from kajitori.why.facts.status import summary_of
 from kajitori.why.kinds import CHILDREN, is_a, workload_kind
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View

@@ -6,13 +6,12 @@ from contextlib import suppress
 from functools import partial
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, key_of, labels_of, name_of
+from kajitori.api.meta import Object, key_of, labels_of, name_of, status_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
 from kajitori.api.objects.pods import amounts, is_active, is_critical, is_terminal, pod_requests
 from kajitori.api.well_known import TAINT_UNSCHEDULABLE
 from kajitori.why.facts.names import closest
 from kajitori.why.facts.scheduling import rejection_of, smallest_change
-from kajitori.why.facts.status import status_of
 from kajitori.why.repairs import Command, Edit, edit_pods
 from kajitori.why.view import Unreadable, View
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import authorization, rbac
-from kajitori.api.meta import Object, namespace_of
+from kajitori.api.meta import Object, namespace_of, status_of
 from kajitori.why.view import Unreadable, View
 
 DENIAL = re.compile(
@@ -117,7 +117,7 @@ async def review(request: Request, view: View, *, is_own: bool = False) -> Objec
     kind = authorization.SELF_SUBJECT_ACCESS_REVIEW if is_own else authorization.SUBJECT_ACCESS_REVIEW
     try:
         body = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {}, "spec": spec}
-        return (await view.client.create(kind, body)).get("status") or {}
+        return status_of(await view.client.create(kind, body))
     except StatusError as error:
         if error.status_code >= 500 or error.status_code == 429:
             raise view.record_failure(f"an access review failed: {error.message}") from None

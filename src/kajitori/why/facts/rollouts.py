@@ -4,11 +4,11 @@ import re
 from contextlib import suppress
 
 from kajitori.api.kinds import apps, core
-from kajitori.api.meta import Object, condition_of, is_deleting, namespace_of
+from kajitori.api.meta import Object, condition_of, is_deleting, namespace_of, status_of
 from kajitori.api.objects.pods import amounts, is_active, is_ready, is_terminal, node_name, pod_requests
 from kajitori.api.values.quantity import parse
 from kajitori.why.facts.creation import owned_by
-from kajitori.why.facts.status import state_since, status_of
+from kajitori.why.facts.status import state_since
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import admissionregistration, apiextensions, apiregistration, core, discovery, networking
-from kajitori.api.meta import Object, condition_is, is_deleting, key_of, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, condition_is, is_deleting, key_of, labels_of, name_of, namespace_of, spec_of
 from kajitori.api.objects.pods import is_terminal
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.facts.controllers import is_platform
@@ -40,7 +40,7 @@ class Backend(NamedTuple):
 
 
 def backends_of(obj: Object) -> Iterator[Backend]:
-    spec, namespace = obj.get("spec") or {}, namespace_of(obj)
+    spec, namespace = spec_of(obj), namespace_of(obj)
     if is_a(obj, networking.INGRESS):
         paths = (path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ())
         for backend in (*(path["backend"] for path in paths), spec.get("defaultBackend") or {}):
@@ -59,7 +59,7 @@ def backends_of(obj: Object) -> Iterator[Backend]:
 
 def client_configs(extension: Object) -> list[Object]:
     """The parts that may have a `service` and a `caBundle`."""
-    spec = extension.get("spec") or {}
+    spec = spec_of(extension)
     webhooks = [*(extension.get("webhooks") or ()), (spec.get("conversion") or {}).get("webhook") or {}]
     return [spec, *(each.get("clientConfig") or {} for each in webhooks)]
 

@@ -6,13 +6,12 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import name_of, namespace_of, uid_of
+from kajitori.api.meta import name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.facts.claims import users_of
 from kajitori.why.facts.containers import Container
 from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in
 from kajitori.why.facts.names import is_typo, listed, pairs
-from kajitori.why.facts.status import status_of
 from kajitori.why.facts.variables import Variable, variables_of
 from kajitori.why.view import Unreadable, View
 

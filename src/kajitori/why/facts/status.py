@@ -95,7 +95,7 @@ def _of_service(service: Object) -> str:
 
 def state_of(resource: Resource, obj: Object) -> tuple[bool, str]:
     """Whether the workload has what it wants, and a summary."""
-    spec, status = obj["spec"], obj.get("status") or {}
+    spec, status = obj["spec"], status_of(obj)
     if resource is batch.CRON_JOB:
         return not spec.get("suspend"), f"was last scheduled: {status.get('lastScheduleTime') or 'never'}"
     if resource is batch.JOB:

@@ -6,7 +6,7 @@ import orjson
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import apps, core
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import containers_of, is_active, is_ready, is_terminal, node_name, phase, pod_requests
 from kajitori.api.values import quantity
 from kajitori.api.well_known import LABEL_POD_TEMPLATE_HASH
@@ -16,7 +16,6 @@ from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import within
 from kajitori.why.admission import QuotaBudget, is_unauthorized
 from kajitori.why.facts.creation import max_unavailable, owned_by, pods_of_workload, pods_wanted
-from kajitori.why.facts.status import status_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.repairs import json_patch, template_of
@@ -35,7 +34,7 @@ async def is_return_to_ready_pods(before: Object, after: Object, view: View) -> 
 
 def _identify_template(workload: Object) -> Object:
     template = template_of(workload)
-    labels = {**(template["metadata"].get("labels") or {}), LABEL_POD_TEMPLATE_HASH: ""}
+    labels = {**labels_of(template), LABEL_POD_TEMPLATE_HASH: ""}
     return template | {"metadata": template["metadata"] | {"labels": labels}}
 
 

@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.core import NODE
-from kajitori.api.meta import condition_is
+from kajitori.api.meta import condition_is, status_of
 from kajitori.api.objects.machines import OF_FIRST_MACHINE
 from kajitori.app.commands.joining.cluster_contact import (
     ClusterFacts,
@@ -160,7 +160,7 @@ async def reject_taken_name(client: Client, name: str) -> None:
         node = await client.get(NODE, name)
     except NotFound:
         return
-    info = (node.get("status") or {}).get("nodeInfo") or {}
+    info = status_of(node).get("nodeInfo") or {}
     there = Machine(info.get("machineID", ""), info.get("bootID", ""))
     if condition_is(node, "Ready") and there != this_machine():
         raise CommandError(

@@ -1,7 +1,7 @@
 """`kubectl rollout`."""
 
 from kajitori.api.columns.cells import at
-from kajitori.api.meta import Object, annotations_of, condition_of
+from kajitori.api.meta import Object, annotations_of, condition_of, status_of
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import ANNOTATION_CHANGE_CAUSE, ANNOTATION_LAST_APPLIED, ANNOTATION_REVISION
 from kajitori.learn.shell.kubectl.command import JSON_PATCH, STRATEGIC, Kubectl, Target
@@ -39,7 +39,7 @@ async def status(k: Kubectl) -> None:
     def is_done(obj: Object | None) -> bool:
         if obj is None:
             raise Error("object has been deleted")
-        k.say(text := _PROGRESS[target.kind.kind](target.name, obj, _Counts(obj.get("status") or {})))
+        k.say(text := _PROGRESS[target.kind.kind](target.name, obj, _Counts(status_of(obj))))
         return not text.lower().startswith("waiting") or not k.flags.is_on("watch", default=True)
 
     for target in await _workloads(k, "no status viewer has been implemented for {}"):

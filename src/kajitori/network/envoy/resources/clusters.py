@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
-from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.meta import Object, ObjectKey, spec_of
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.network.addresses import is_port
 from kajitori.network.envoy.resources.settings import BackendTls, Settings
@@ -106,7 +106,7 @@ def find_upstream(
     service = service_at(key)
     if service is None:
         return f"Service {key} does not exist"
-    spec = service.get("spec") or {}
+    spec = spec_of(service)
     transport = "UDP" if settings.protocol == "UDP" else "TCP"
     port = _port_of(spec, backend.port, transport)
     if port is None:
@@ -166,7 +166,7 @@ def _follow(
         service = service_at(inside)
         if service is None:
             return f"Service {key} points to Service {inside}, which does not exist"
-        spec = service.get("spec") or {}
+        spec = spec_of(service)
         if spec.get("type") == "ExternalName":
             continue
         if spec.get("clusterIP") == "None":

@@ -7,7 +7,7 @@ Source: Traefik's page "Kubernetes Ressources: Ingress". Middlewares are custom 
 from collections.abc import Mapping
 from dataclasses import replace
 
-from kajitori.api.meta import Object, annotations_of, key_of
+from kajitori.api.meta import Object, annotations_of, key_of, spec_of
 from kajitori.network.envoy.resources.settings import SessionAffinity, Settings, cookie_attributes
 from kajitori.network.ingress.annotations.foreign import TRAEFIK, sort_foreign
 from kajitori.network.ingress.annotations.reader import Reader
@@ -42,7 +42,7 @@ def is_for_traefik(ingress: Object, class_name: str) -> bool:
 
 def implied_protocol(service: Object | None, port: str) -> str:
     """Traefik speaks HTTPS to a Service port with the number 443, or with a name that begins with https."""
-    for entry in ((service or {}).get("spec") or {}).get("ports") or ():
+    for entry in spec_of(service or {}).get("ports") or ():
         if port in (entry.get("name"), str(entry["port"])) and not entry.get("appProtocol"):
             return "HTTPS" if entry["port"] == 443 or (entry.get("name") or "").startswith("https") else ""
     return ""

@@ -4,7 +4,7 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from kajitori.api.meta import Object, annotations_of, controller_of, labels_of, name_of, namespace_of
+from kajitori.api.meta import Object, annotations_of, controller_of, labels_of, name_of, namespace_of, status_of
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.go_text import go_text
 from kajitori.api.well_known import ANNOTATION_LAST_APPLIED
@@ -75,7 +75,7 @@ def conditions(obj: Object, *names: str, padded: int = 0) -> Lines:
             (date(each.get(name)) if name.endswith("Time") else each.get(name, "")) + " " * (at < padded)
             for at, name in enumerate(names)
         ]
-        for each in (obj.get("status") or {}).get("conditions") or ()
+        for each in status_of(obj).get("conditions") or ()
     ]
     if rows:
         yield "Conditions:\n"
