@@ -73,9 +73,9 @@ def value_at(document: Any, path: Iterable[str]) -> Any:
     return document
 
 
-def without_managed_fields(obj: Object) -> Object:
+def without_managed_fields(obj: Mapping[str, Any]) -> Object:
     """A shallow copy of the object without `metadata.managedFields`. An update without them keeps the stored ones."""
-    return obj | {"metadata": {name: value for name, value in obj["metadata"].items() if name != "managedFields"}}
+    return {**obj, "metadata": {name: value for name, value in obj["metadata"].items() if name != "managedFields"}}
 
 
 def is_deleting(obj: Object) -> bool:

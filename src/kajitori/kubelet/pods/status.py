@@ -86,7 +86,7 @@ def next_status(state: PodState, node: NodeAddress, now_s: float) -> Object:
 def _next_container_status(state: PodState, container: Object, field: str, old: Object, ending: bool) -> Object:
     """The container's status to report: its current one, or the reported one where that has to stay."""
     status = container_status(state, container, ending=ending)
-    reported = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)
+    reported: Object | None = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)
     if reported is None:
         return status
     if _has_stopped_before_others(state, status, reported):
