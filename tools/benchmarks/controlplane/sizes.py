@@ -129,6 +129,11 @@ def measure(workload: str, size: int, service_type: str) -> Costs:
         return uvloop.run(_measure(kubeconfig, pids, workload, size, service_type))
 
 
+def _cell(cost_ms: float, among_few_ms: float) -> str:
+    """A cost with its ratio. A process that slept through the small application's step has no ratio."""
+    return f"{cost_ms:.2f} ({cost_ms / among_few_ms:.1f})" if among_few_ms else f"{cost_ms:.2f}"
+
+
 def show(workloads: Sequence[str], size: int, service_type: str) -> None:
     """Print the table. A cell has the milliseconds for a pod of the large application, and the ratio to the small."""
     print(f"| {size:,} pods | {' | '.join(PROCESSES)} | all |\n|---|{'--:|' * (len(PROCESSES) + 1)}", flush=True)
@@ -137,5 +142,5 @@ def show(workloads: Sequence[str], size: int, service_type: str) -> None:
         for step, costs in large.items():
             pairs = [(costs[name], small[step][name]) for name in PROCESSES]
             pairs.append((sum(costs.values()), sum(small[step].values())))
-            cells = (f"{cost:.2f} ({cost / among_few:.1f})" for cost, among_few in pairs)
+            cells = (_cell(cost, among_few) for cost, among_few in pairs)
             print(f"| {workload}: {step} | {' | '.join(cells)} |", flush=True)
