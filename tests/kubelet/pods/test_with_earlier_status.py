@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from kajitori.kubelet.pods.granted import as_reported
-from kajitori.kubelet.pods.status import _status_of
+from kajitori.kubelet.pods.status import _next_container_status
 from kajitori.kubelet.pods.status_patch import status_patch
 
 
@@ -41,6 +41,6 @@ def test_a_container_that_has_ended_for_good_gets_updates_but_never_runs_again(m
     old, new = {"name": "a", "state": {"terminated": {"exitCode": 0}}}, {"name": "a", "state": state}
     monkeypatch.setattr("kajitori.kubelet.pods.status.container_status", Mock(return_value=new))
     pod = SimpleNamespace(spec={"restartPolicy": "Never", "containers": [{"name": "a"}]})
-    assert _status_of(pod, {"name": "a"}, "containerStatuses", {"containerStatuses": [old]}, False) == (
+    assert _next_container_status(pod, {"name": "a"}, "containerStatuses", {"containerStatuses": [old]}, False) == (
         new if is_shown else old
     )
