@@ -12,8 +12,8 @@ from kajitori.controllers.replicaset import (
     Replicas,
     ReplicaSetController,
     ReplicationControllerController,
+    next_status,
     plan,
-    status_of,
 )
 from tests.support.controllers.summaries import summarize
 
@@ -104,7 +104,7 @@ def test_status_counts_ready_available_and_fully_labelled() -> None:
         make_pod("d"),
     ]
     pods[-1]["metadata"]["deletionTimestamp"] = timestamp(NOW_S)
-    assert status_of(owner, summarize(Replicas(owner), pods, NOW_S), None, NOW_S, with_terminating=True) == {
+    assert next_status(owner, summarize(Replicas(owner), pods, NOW_S), None, NOW_S, with_terminating=True) == {
         "replicas": 3,
         "fullyLabeledReplicas": 1,
         "readyReplicas": 2,

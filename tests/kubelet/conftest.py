@@ -18,11 +18,11 @@ def _phase_invariants(monkeypatch):
     """A worker logs its exceptions and goes on, so the failures are collected until the test's end."""
     broken = []
 
-    def checked_status_of(state, *rest):
+    def checked_status(state, *rest):
         found = status.next_status(state, *rest)
         broken.extend(f"{state.full_name}: {each}" for each in broken_on_node(state, found))
         return found
 
-    monkeypatch.setattr(worker, "next_status", checked_status_of)
+    monkeypatch.setattr(worker, "next_status", checked_status)
     yield
     assert not broken

@@ -102,9 +102,11 @@ def _next_container_status(state: PodState, container: Object, field: str, old: 
 
 def _has_stopped_before_others(state: PodState, status: Object, reported: Object) -> bool:
     """Whether the pod is being stopped, and this container has exited since its last report while others still run."""
-    is_being_stopped = (state.is_leaving or state.end is not None) and any(state.running())
     has_just_exited = "running" in (reported.get("state") or {}) and "terminated" in status["state"]
-    return is_being_stopped and has_just_exited
+    if not has_just_exited:
+        return False
+    is_being_stopped = state.is_leaving or state.end is not None
+    return is_being_stopped and any(state.running())
 
 
 def is_own(condition: Object) -> bool:
