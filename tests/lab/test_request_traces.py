@@ -10,6 +10,8 @@ from tests.support.lab import with_service
 
 COUNTS = {"time": "minute", "count": "hits"}
 LOG = "minute,hits\n1998-06-30 00:00:00,60\n1998-06-30 00:01:00,120\n1998-06-30 00:03:00,1200\n"
+TIMED = {"time": "t", "count": "n"}
+SERIALS = "t,n\n35976,60\n35976.00069444,120\n35976.00208333,1200\n"
 
 
 def loaded(tmp_path, content, field="requests", **options):
@@ -47,8 +49,15 @@ def rates(experiment, seed=1):
             {"columns": {"rate": "00:00..00:03"}, "every": "1m", "where": {"app": "a"}, "empty": {"rate": 0}},
         ),
         ("at\n" + "0\n" * 60 + "61.5\n" * 120 + "200\n" * 1200, {"columns": {"time": "at"}}),
+        (
+            "at\n" + "2023/11/16 18:15\n" * 60 + "2023/11/16 18:16\n" * 120 + "2023/11/16 18:18\n" * 1200,
+            {"columns": {"time": "at"}},
+        ),
+        (SERIALS, {"columns": TIMED, "units": {"time": "1d"}}),
+        ("1,0\n2,0\n0,0\n20,0\n", {"columns": {"rate": 1}, "every": "1m", "delimiter": "tab", "decimal": ","}),
+        ("t,n\n9:00,60\n9:01,120\n9:03,1200\n", {"columns": TIMED, "dateFormat": "%H:%M"}),
     ],
-    ids=range(12),
+    ids=range(16),
 )
 def test_a_trace_reads_the_same_however_it_was_saved(tmp_path, content, options):
     assert rates(loaded(tmp_path, content, **options)) == [1, 2, 0, 20, 0]
@@ -79,6 +88,18 @@ def test_missing_rows_and_an_early_end_are_noted(tmp_path):
     assert "1 of 4 periods have no row, and count as 0" in missing and "end after 240 s" in end
 
 
+def test_a_log_without_seconds_is_counted_by_the_minute(tmp_path):
+    log = "at\n" + "2023/11/16 18:15\n" * 60 + "2023/11/16 18:16\n" * 120
+    series = loaded(tmp_path, log, columns={"time": "at"}).workload_of(1).services[0].load.requests
+    assert series.levels == [1, 2, 0]
+
+
+def test_times_without_a_unit_are_noted(tmp_path):
+    assert loaded(tmp_path, "t,n\n0,5\n300,5\n", columns=TIMED).notes == [
+        "trace: t is read as seconds: `units` changes that"
+    ]
+
+
 def test_usage_keeps_its_previous_value_in_a_gap(tmp_path):
     experiment = loaded(tmp_path, "t,cpu\n0,0.25\n60,0.5\n180,1\n", "cpuUsage", columns={"time": "t", "value": "cpu"})
     assert experiment.workload_of(1).services[0].load.cpu.at(150) == 0.5
@@ -94,10 +115,16 @@ def test_usage_keeps_its_previous_value_in_a_gap(tmp_path):
         (LOG.replace("120\n", "-1\n"), {"columns": COUNTS}, "trace:3: column 2 (hits): '-1': must not be negative"),
         (LOG.replace("120\n", "\n"), {"columns": COUNTS}, "trace:3: column 2 (hits): '': is empty"),
         (LOG.replace("03:00", "02:30"), {"columns": COUNTS}, "trace:4: column 1 (minute)"),
-        ("minute,hits\n0,5\n", {"columns": COUNTS}, "do not show how long a row lasts"),
+        ("t,n\n0,5\n", {"columns": TIMED}, "do not show how long a row lasts"),
         ("minute,hits\n01/02/2024 10:00,5\n01/02/2024 10:01,5\n", {"columns": COUNTS}, "the day or the month"),
         ("minute,hits\n1700000000000,5\n1700000060000,5\n", {"columns": COUNTS}, "`units: {time: 1ms}`"),
-        ("minute,hits\n0,5\n1,5\n2,5\n", {"columns": COUNTS}, "seconds or minutes"),
+        ("t,n\n0,5\n1,5\n2,5\n", {"columns": TIMED}, "seconds or minutes"),
+        ("t,n\n0,5\n1,5\n2,5\n", {"columns": TIMED, "every": "1m"}, "seconds or minutes"),
+        ("minute,hits\n0,5\n5,5\n10,5\n", {"columns": COUNTS}, "`units: {time: 60s}`"),
+        (SERIALS, {"columns": TIMED, "every": "1m"}, "spreadsheet's date: set `units: {time: 1d}`"),
+        ("t,n\n0,5\n0.04166667,5\n0.08333333,5\n", {"columns": TIMED}, "fractions of a day"),
+        ("t,n\n20240131,5\n20240201,5\n", {"columns": TIMED}, "may be a date"),
+        ("157,5\n158,25\n", {"columns": {"rate": 1}, "every": "1m"}, "one with a comma"),
         ("t,r\n0,5\n0,6\n60,1\n", {"columns": {"time": "t", "rate": "r"}}, "an earlier row has this time"),
     ],
 )

@@ -54,9 +54,8 @@ def read_table(path: Path, text: Text, layout: Layout) -> Table:
         raise BadConfiguration(f"{path}:{header_line or 1}: there are no rows below the header: add at least one")
     decimal = layout.decimal or decimal_mark(chain.from_iterable(column.cells for column in columns), delimiter)
     notes = [text.note] if text.note else []
-    return Table(
-        path, columns, np.array(lines, np.int32), decimal, text.undecodable, layout.skips_invalid, notes, skipped
-    )
+    numbers = np.array(lines, np.int32)
+    return Table(path, columns, numbers, delimiter, decimal, text.undecodable, layout.skips_invalid, notes, skipped)
 
 
 def _clean(cell: str) -> str:

@@ -6,12 +6,15 @@ from collections.abc import Mapping
 import numpy as np
 
 from kajitori.lab.inputs.traces import cells
-from kajitori.lab.inputs.traces.fields import MOMENTS, SPANS, Field
+from kajitori.lab.inputs.traces.fields import MOMENTS, SPANS, TIME, Field
 from kajitori.lab.inputs.traces.table import Table, key_of
 from kajitori.lab.inputs.values import Values
 
 _SPREADSHEET_DAYS = (36526, 51136)
 """The years 2000 to 2039 as spreadsheets number their days."""
+_SERIES_FIRST_DAY = 32874
+"""1990: the best-known traces of requests are older than 2000."""
+_TIMES = (*MOMENTS, TIME)
 _DAY = re.compile(r"(199\d|20[0-3]\d)(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])([01]\d|2[0-3])?")
 _STARTS = re.compile(
     r"(job)?(start(ed)?|begin|scheduled|dispatch)(at|time|timestamp|ts|date)?|time(start|begin)|開始.*|开始.*"
@@ -30,14 +33,17 @@ def check_unit(table: Table, field: Field, found: Values) -> None:
     if unit := _unit_in_header(field):
         why = f"the column's name suggests a unit: set `units: {{{field.name}: {unit}}}`, or the unit that it has"
         raise table.error(row, column, why)
-    if field.name not in MOMENTS or len(plain) < len([cell for cell in used if not cells.is_blank(cell)]):
+    if field.name not in _TIMES or len(plain) < len([cell for cell in used if not cells.is_blank(cell)]):
         return
     times, (first_day, last_day) = found[table.kept & ~np.isnan(found)], _SPREADSHEET_DAYS
+    unit_of = "arrival"
+    if field.name == TIME:
+        unit_of, first_day = TIME, _SERIES_FIRST_DAY
     if all(map(_DAY.fullmatch, plain)) and times.max() == float(max(plain, key=float)):
-        why = 'may be a date: set `dateFormat`, such as "%Y%m%d", or `units: {arrival: 1s}` if it is seconds'
+        why = f'may be a date: set `dateFormat`, such as "%Y%m%d", or `units: {{{unit_of}: 1s}}` if it is seconds'
         raise table.error(row, column, why)
-    if field.name == "arrival" and first_day < times.min() and times.max() < last_day:
-        why = "may be a spreadsheet's date: set `units: {arrival: 1d}`, or 1s if it is seconds"
+    if field.name == unit_of and first_day < times.min() and times.max() < last_day:
+        why = f"may be a spreadsheet's date: set `units: {{{unit_of}: 1d}}`, or 1s if it is seconds"
         if (times % 1).any():
             raise table.error(row, column, why)
         table.notes.append(f"{column.name} is read as seconds, but {why}")
@@ -48,9 +54,9 @@ def _unit_in_header(field: Field) -> str:
     word = (_WORD.findall(field.column.name) or [""])[-1]
     if len(field.column.name) < 3:
         return ""
-    if field.name in (*MOMENTS, *SPANS):
+    if field.name in (*_TIMES, *SPANS):
         size_s = cells.time_unit_s(word) or field.unit
-        is_calendar = field.name in MOMENTS and size_s >= 86400  # `submit_day` may hold any form of a date
+        is_calendar = field.name in _TIMES and size_s >= 86400  # `submit_day` may hold any form of a date
         return "" if size_s == field.unit or is_calendar else f"{size_s:.9f}".rstrip("0").rstrip(".") + "s"
     if field.name == "memory":
         size = cells.size_unit_bytes(word) or field.unit

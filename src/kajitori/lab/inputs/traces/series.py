@@ -1,5 +1,6 @@
 """Reads a trace of request rates or of usage as a value over time."""
 
+import re
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
@@ -8,6 +9,7 @@ import numpy as np
 
 from kajitori.configuration.section import Section
 from kajitori.lab.inputs import values
+from kajitori.lab.inputs.traces import lookalikes
 from kajitori.lab.inputs.traces.fields import COUNT, RATE, TIME, VALUE
 from kajitori.lab.inputs.traces.formats import CSV, Format
 from kajitori.lab.inputs.traces.options import FIELDS, Options
@@ -22,6 +24,7 @@ _LAST = "last column"
 """The field under which the end of a range of columns is looked up."""
 _JITTER = 0.1
 """A row's time may be this share of a period away from its place."""
+_UNIX_TIME_MIN_S = 1e8
 
 
 class Samples(NamedTuple):
@@ -52,6 +55,7 @@ def read_samples(entry: Section, path: Path, *, of_requests: bool) -> Samples:
     elif not every_s:
         raise entry.error("every", "required without a `time` column: the time that one value covers, such as 1m")
     else:
+        _check_commas(entry, table)
         levels = _by_column(options, table, kind) if _LAST in options.mapped else _by_row(options, table, kind)
     return Samples(levels / every_s if kind in (COUNT, "") else levels, every_s, table.report())
 
@@ -80,6 +84,16 @@ def _numbers(options: Options, table: Table, name: str, column: Column | None = 
     """The values of all rows, also of the skipped ones."""
     column = column or table.column(options.mapped[name])
     return options.field(name, column).read(table, options.dates(*([column] if name == TIME else [])))
+
+
+def _check_commas(entry: Section, table: Table) -> None:
+    """Raises BadConfiguration for lines such as `157,5`, whose second part would be dropped as a further column."""
+    has_two_unnamed_columns = [column.name for column in table.columns] == ["1", "2"]
+    if table.delimiter != "," or entry.has("delimiter") or not has_two_unnamed_columns:
+        return
+    if all(cell.isdigit() for column in table.columns for cell in column.cells):
+        why = 'a line may be two numbers, or one with a comma: write "," for two, or else `tab` and set `decimal`'
+        raise entry.error("delimiter", why)
 
 
 def _by_row(options: Options, table: Table, kind: str) -> Floats:
@@ -112,17 +126,17 @@ def _by_time(entry: Section, options: Options, table: Table, kind: str, every_s:
     times_s = _numbers(options, table, TIME)
     amounts = _numbers(options, table, kind) if kind else np.ones(len(times_s))
     table.report()
-    times_s = times_s - times_s[table.kept].min()
     column = table.column(options.mapped[TIME])
+    if TIME not in options.units:
+        lookalikes.check_unit(table, options.field(TIME, column), times_s)
+        _check_seconds(entry, table, column, times_s[table.kept], has_amounts=bool(kind))
+    times_s = times_s - times_s[table.kept].min()
     table.require(times_s <= TIME_MAX_S, column, "is over 10 years after the first row: check `units`")
     if not kind:
-        every_s = every_s or STEP_S
+        every_s = every_s or max(STEP_S, _resolution_s(times_s[table.kept]))
         table.notes.append(f"each row is one request; they are counted every {every_s:g} s")
     is_inferred = not every_s
     every_s = every_s or _usual_gap_s(entry, times_s[table.kept])
-    is_row_number = every_s == 1 and all(cell.isdigit() and len(cell) < 9 for cell in table.used_cells(column))
-    if is_inferred and is_row_number and TIME not in options.units:
-        raise entry.error("units", f"{column.name} counts in steps of 1, seconds or minutes: write {{time: 1s}} or 1m")
     places = times_s / every_s
     if is_inferred:
         why = f"the other rows are {every_s:g} s apart: set `every` to the time that one row covers"
@@ -141,6 +155,26 @@ def _by_time(entry: Section, options: Options, table: Table, kind: str, every_s:
             f"{shared:,} periods have several rows, which were {'added' if kind == COUNT else 'averaged'}"
         )
     return _filled(entry, table, kind, sums, rows > 0) if kind else sums, every_s
+
+
+def _check_seconds(entry: Section, table: Table, column: Column, times_s: Floats, *, has_amounts: bool) -> None:
+    """Notes that plain numbers are read as seconds. Raises BadConfiguration if they seem to have another unit."""
+    is_plain = all(re.fullmatch(r"[\d.,]+", cell) for cell in table.used_cells(column))
+    gaps_s = np.diff(np.unique(times_s))
+    if not is_plain or not len(gaps_s) or times_s.min() >= _UNIX_TIME_MIN_S:
+        return
+    if has_amounts and gaps_s.min() == 1:
+        raise entry.error("units", f"{column.name} counts in steps of 1, seconds or minutes: write {{time: 1s}} or 1m")
+    if times_s.max() <= 1:
+        raise entry.error("units", f"{column.name} may be in fractions of a day: write {{time: 1d}}, or 1s")
+    table.notes.append(f"{column.name} is read as seconds: `units` changes that")
+
+
+def _resolution_s(times_s: Floats) -> float:
+    """The step to which a log's times were rounded, as by a spreadsheet that drops the seconds; 0 if there is none."""
+    distinct_s = np.unique(times_s)
+    is_rounded = len(distinct_s) < len(times_s) and not (distinct_s % 1).any()
+    return float(np.gcd.reduce(distinct_s.astype(np.int64))) if is_rounded else 0.0
 
 
 def _is_first_at_its_time(table: Table, times_s: Floats) -> np.ndarray:

@@ -45,6 +45,7 @@ class Table:
     path: Path
     columns: list[Column]
     lines: NDArray[np.int32]
+    delimiter: str
     decimal: str
     """The decimal mark; empty if it is not known."""
     undecodable: str
