@@ -124,3 +124,4 @@ def test_requests_beyond_the_timeout_fail():
     run = simulated(with_service(requests=125, timeout="2s", cpu=1, cpuPerRequest={"exponential": "10ms"}))
     assert run.metrics["failed_percent"] == pytest.approx(100 * (25 * 600 - 200) / (125 * 600))
     assert run.requests["latency_mean_ms"][-1] == pytest.approx(2010)
+    assert run.requests["latency_p99_ms"][-1] == pytest.approx(2000 + 10 * math.log(100), abs=2)

@@ -146,7 +146,11 @@ def _merged(rows: Floats) -> Floats:
 def time_grid(loads: Sequence[Load]) -> Floats:
     """Times at which the distribution of these loads is evaluated for its percentiles."""
     shortest_s = min(load.cost.mean_s for load in loads) / 10
-    return np.geomspace(shortest_s, max(3 * load.timeout_s + 1000 * load.cost.mean_s for load in loads), _GRID_POINTS)
+    longest_s = max(3 * load.timeout_s + 1000 * load.cost.mean_s for load in loads)
+    grid_s = np.geomspace(shortest_s, longest_s, _GRID_POINTS)
+    # In a lasting overload, all times are within one gap of that grid, and p99 would be less than the mean.
+    near_timeouts_s = [max(0.0, load.timeout_s - QUOTA_PERIOD_S) + grid_s[::4] for load in loads]
+    return np.union1d(grid_s, np.concatenate(near_timeouts_s))
 
 
 def percentiles_s(grid_s: Floats, slower: Floats, served: float, percents: Sequence[float]) -> list[float]:
