@@ -207,6 +207,13 @@ def test_a_wrong_decision_fails_the_run(autoscaler, message):
         simulated(with_service(autoscaler, requests=10))
 
 
+def test_the_metric_of_one_service_does_not_replace_that_of_another():
+    experiment = with_service(Publishing, requests=10)
+    experiment["workload"].append({"service": "shop", "cpu": "500m", "requests": 400})
+    with pytest.raises(RunFailed, match="'forecast' for both"):
+        simulated(experiment)
+
+
 OTHER_TARGET = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "api"}
 REAL = {"mode": "real"}
 

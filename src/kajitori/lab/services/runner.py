@@ -77,6 +77,8 @@ class ServiceRunner:
         self._unstarted = sorted(services, key=lambda service: service.start_s)[::-1]
         self._rollouts = sorted(rollouts, reverse=True)
         self._running: dict[str, _Running] = {}
+        self._publishers: dict[ObjectKey, ObjectKey] = {}
+        """The service whose autoscaler returns each external metric."""
         self.scalings: Counter[ObjectKey] = Counter()
         """How often the number of replicas has changed within the window."""
         self.next_s = self._next_due_s()
@@ -126,13 +128,23 @@ class ServiceRunner:
         with failing_as("autoscaler", own.name):
             scale = _checked(own.instance.decide(state), has_hpa=running.hpa_due_s < math.inf)
             resources = _resized(running.resources, service.resources, scale)
-        for name, value in scale.metrics.items():
-            deployments.publish(ObjectKey(service.key.namespace, name), float(value))
+            for name, value in scale.metrics.items():
+                self._publish(service, name, float(value))
         running.is_resized |= resources != running.resources
         running.resources = resources
         if scale.replicas is not None and scale.replicas != running.replicas:
             await deployments.scale(service, int(scale.replicas))
         await self._follow_replicas(running, now_s)
+
+    def _publish(self, service: Service, name: str, value: float) -> None:
+        """Raises ValueError if the value would replace that of another service."""
+        key = ObjectKey(service.key.namespace, name)
+        if (first := self._publishers.setdefault(key, service.key)) != service.key:
+            raise ValueError(
+                f"decide() returned the metric {name!r} for both {first.name} and {service.key.name}: "
+                "add service.name to the metric's name"
+            )
+        self._deployments.publish(key, value)
 
     async def _follow_replicas(self, running: _Running, now_s: float) -> None:
         """Count a change, and resize the pods: new ones have the size of the template."""
