@@ -3,6 +3,7 @@
 `pytest --hypothesis-profile=explore` draws new examples every time, and ten times as many.
 """
 
+import pytest
 from hypothesis import HealthCheck, settings
 
 settings.register_profile(
@@ -10,3 +11,9 @@ settings.register_profile(
 )
 settings.register_profile("explore", settings.get_profile("the same everywhere"), derandomize=False, max_examples=1_000)
 settings.load_profile("the same everywhere")
+
+
+@pytest.fixture(scope="session")
+def anyio_backend():
+    """Runs asynchronous tests on asyncio alone. A module may override this to choose uvloop."""
+    return "asyncio"

@@ -39,11 +39,6 @@ QUERIES = (
 )
 
 
-@pytest.fixture
-def anyio_backend():
-    return "asyncio"
-
-
 def read_files(*names):
     return "---\n".join((Path(__file__).with_name("inputs") / f"{name}.yaml").read_text() for name in names)
 
