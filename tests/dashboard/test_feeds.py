@@ -48,34 +48,30 @@ def table(*names):
     }
 
 
-def taken(cluster, kind, params, *pauses_s):
+async def taken(cluster, kind, params, *pauses_s):
     """The updates that a tab gets if it asks after each pause."""
-
-    async def scenario():
-        feed = kind(cluster, lambda: None, Params(params))
-        task, found = asyncio.create_task(feed.run()), []
-        for pause_s in pauses_s:
-            await cluster.clock.advance(pause_s)
-            found.append(feed.take())
-        task.cancel()
-        return found
-
-    return asyncio.run(scenario())
+    feed = kind(cluster, lambda: None, Params(params))
+    task, found = asyncio.create_task(feed.run()), []
+    for pause_s in pauses_s:
+        await cluster.clock.advance(pause_s)
+        found.append(feed.take())
+    task.cancel()
+    return found
 
 
 PODS = {"apiVersion": "v1", "plural": "pods"}
 
 
-def test_a_list_after_an_expired_watch_removes_the_objects_that_went_meanwhile():
+async def test_a_list_after_an_expired_watch_removes_the_objects_that_went_meanwhile():
     expired = orjson.dumps({"type": "ERROR", "object": Expired("too old").status()}) + b"\n"
-    first, second = taken(Scripted([table("a", "b"), table("b", "c")], [[expired]]), row_feed.RowFeed, PODS, 0, 1)
+    first, second = await taken(Scripted([table("a", "b"), table("b", "c")], [[expired]]), row_feed.RowFeed, PODS, 0, 1)
     assert [row[0] for row in first["rows"]] == ["a", "b"]
     assert ([row[0] for row in second["rows"]], second["gone"]) == (["b", "c"], ["a"]) and "error" not in second
 
 
-def test_too_many_rows_are_rejected_with_the_fix(monkeypatch):
+async def test_too_many_rows_are_rejected_with_the_fix(monkeypatch):
     monkeypatch.setattr(row_feed, "ROWS_MAX", 2)
-    [update] = taken(Scripted([table("a", "b", "c")]), row_feed.RowFeed, PODS, 0)
+    [update] = await taken(Scripted([table("a", "b", "c")]), row_feed.RowFeed, PODS, 0)
     assert update["error"]["message"] == "there are more than 2 pods: choose a namespace"
 
 
@@ -84,10 +80,10 @@ def pod(restarts):
     return {"metadata": {"name": "web", "uid": "1"}, "status": {"containerStatuses": [status]}}
 
 
-def test_a_log_drops_its_oldest_lines_for_a_slow_tab_and_cuts_endless_ones():
+async def test_a_log_drops_its_oldest_lines_for_a_slow_tab_and_cuts_endless_ones():
     lines = [b"T %d\n" % number for number in range(log_feed.LINES_MAX + 9)]
     cluster = Scripted([pod(0)], [[*lines, b"T ", *[b"x" * 5000] * 100]])
-    [update] = taken(cluster, log_feed.LogFeed, {"namespace": "shop", "pod": "web"}, 0)
+    [update] = await taken(cluster, log_feed.LogFeed, {"namespace": "shop", "pod": "web"}, 0)
     assert (update["dropped"], len(update["lines"]), update["lines"][0][3]) == (10, log_feed.LINES_MAX, "10")
     assert len(update["lines"][-1][3]) == log_feed.LINE_BYTES_MAX - 2
 
@@ -95,34 +91,33 @@ def test_a_log_drops_its_oldest_lines_for_a_slow_tab_and_cuts_endless_ones():
 FOLLOWED = {"namespace": "shop", "pod": "web", "follow": True}
 
 
-def test_a_followed_log_continues_after_a_restart():
-    [update] = taken(Scripted([pod(0), pod(1)], [[b"1 first\n"], [b"2 second\n"]]), log_feed.LogFeed, FOLLOWED, 60)
+async def test_a_followed_log_continues_after_a_restart():
+    [update] = await taken(
+        Scripted([pod(0), pod(1)], [[b"1 first\n"], [b"2 second\n"]]), log_feed.LogFeed, FOLLOWED, 60
+    )
     assert [line[3] for line in update["lines"]] == ["first", "second"]
 
 
-def test_a_followed_log_resumes_after_an_error_or_an_early_end_without_repeating_a_line():
+async def test_a_followed_log_resumes_after_an_error_or_an_early_end_without_repeating_a_line():
     streams = [ServiceUnavailable("no kubelet"), [b"1 a\n2 b\n"], [b"1 a\n2 b\n2 c\n3 d\n"]]
-    failed, resumed = taken(Scripted([pod(0)], streams), log_feed.LogFeed, FOLLOWED, 0, 60)
+    failed, resumed = await taken(Scripted([pod(0)], streams), log_feed.LogFeed, FOLLOWED, 0, 60)
     assert (failed["notes"], resumed["notes"]) == (["web/main: no kubelet"], [])
     assert [line[3] for line in resumed["lines"]] == ["a", "b", "c", "d"]
 
 
-def test_metrics_history_is_bounded():
+async def test_metrics_history_is_bounded():
     containers = [{"usage": {"cpu": "250000000n", "memory": "1Ki"}}] * 2
     cluster = Scripted([{"items": [{"containers": containers}]}])
 
-    async def scenario():
-        past = usage.Usage(cluster)
-        for number in range(usage.SERIES_MAX + 5):
-            await past.series(params := Params({"namespace": f"n{number}"}))
-        sampler = asyncio.create_task(past.run())
-        await cluster.clock.advance(usage.INTERVAL_S * (usage.SAMPLES_MAX + 5))
-        cluster.paths.clear()
-        await cluster.clock.advance(usage.INTERVAL_S)
-        sampler.cancel()
-        return await past.series(params)
-
-    samples = asyncio.run(scenario())
+    past = usage.Usage(cluster)
+    for number in range(usage.SERIES_MAX + 5):
+        await past.series(params := Params({"namespace": f"n{number}"}))
+    sampler = asyncio.create_task(past.run())
+    await cluster.clock.advance(usage.INTERVAL_S * (usage.SAMPLES_MAX + 5))
+    cluster.paths.clear()
+    await cluster.clock.advance(usage.INTERVAL_S)
+    sampler.cancel()
+    samples = await past.series(params)
     assert (len(cluster.paths), len(samples), samples[-1][1:]) == (usage.SERIES_MAX, usage.SAMPLES_MAX, (500, 2048))
 
 
@@ -142,7 +137,7 @@ def test_a_custom_resource_is_rated_whatever_its_status_holds(status, health):
 
 
 @pytest.mark.slow
-def test_an_expired_credential_runs_its_plugin_again_but_not_for_every_request(cluster, tmp_path):
+async def test_an_expired_credential_runs_its_plugin_again_but_not_for_every_request(cluster, tmp_path):
     token, runs = tmp_path / "token", tmp_path / "runs"
     script = f'echo >> {runs}; printf \'{{"status": {{"token": "%s"}}}}\' $(cat {token})'
     plugin = {"apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", script]}
@@ -152,16 +147,13 @@ def test_an_expired_credential_runs_its_plugin_again_but_not_for_every_request(c
     def read_access():
         return read_user_kubeconfig([tmp_path / "config", cluster.kubeconfig])
 
-    async def scenario():
-        token.write_text("expired")
-        connection = RemoteCluster(read_access(), read_access, clock := VirtualClock())
-        for _ in range(3):
-            with pytest.raises(Unauthorized):
-                await connection.json("/api")
-        token.write_text(read_kubeconfig(cluster.kubeconfig_of("default")).token)
-        await clock.advance(RENEWAL_PAUSE_S)
-        assert (await connection.json("/api"))["versions"] == ["v1"]
-        await connection.close()
-
-    asyncio.run(scenario())
+    token.write_text("expired")
+    connection = RemoteCluster(read_access(), read_access, clock := VirtualClock())
+    for _ in range(3):
+        with pytest.raises(Unauthorized):
+            await connection.json("/api")
+    token.write_text(read_kubeconfig(cluster.kubeconfig_of("default")).token)
+    await clock.advance(RENEWAL_PAUSE_S)
+    assert (await connection.json("/api"))["versions"] == ["v1"]
+    await connection.close()
     assert len(runs.read_text()) == 3

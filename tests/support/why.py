@@ -1,18 +1,4 @@
-"""A simulated cluster and manifests for the tests of `kajitori why`."""
-
-import asyncio
-
-from kajitori.testing.simulated import simulated_cluster
-
-
-def in_cluster(test):
-    """Run an async test with two simulated nodes of 4 CPUs each."""
-
-    async def run():
-        async with simulated_cluster(2) as cluster:
-            await test(cluster)
-
-    return lambda: asyncio.run(run())
+"""Manifests for the tests of `kajitori why`."""
 
 
 def pod_spec(cpu="100m", image="app:1", **spec):

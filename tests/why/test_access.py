@@ -20,10 +20,9 @@ from kajitori.why.manifests import explain_manifests
 from kajitori.why.objects import explain
 from kajitori.why.reader import Reader
 from tests.scheduler.conftest import make_node
-from tests.support.why import grant, in_cluster, pod
+from tests.support.why import grant, pod
 
 
-@in_cluster
 async def test_a_user_learns_only_about_what_they_may_read(cluster):
     high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
     await cluster.apply([high, *(pod(f"secret-{n}", "kube-system", cpu="3") for n in "ab")])
@@ -54,7 +53,6 @@ async def test_a_user_learns_only_about_what_they_may_read(cluster):
     assert b"secret" not in orjson.dumps(seen.document())
 
 
-@in_cluster
 async def test_wildcard_read_role_cannot_receive_the_queries(cluster):
     await cluster.apply(grant("auditor", ["get", "list", "watch"], "*"))
     await cluster.advance(0)
@@ -73,24 +71,21 @@ class SharedStorage(MemoryStorage):
         """The other server still uses it."""
 
 
-def test_a_query_reaches_the_scheduler_of_another_server(tmp_path):
-    async def run():
-        clock, storage = VirtualClock(), SharedStorage()
-        async with secured_server(tmp_path, clock, storage) as one, secured_server(tmp_path, clock, storage) as two:
-            own = LocalClient(one.server, User("system:kube-scheduler", ("system:authenticated",)))
-            cache, user = Cache(own, clock), LocalClient(two.server)
-            scheduler = Scheduler(own, cache, clock, EventRecorder(own, clock, NAME))
-            tasks = [asyncio.create_task(part.run()) for part in (cache, scheduler)]
-            await user.create(core.NODE, make_node("a"))
-            await user.patch(core.NODE, "a", {"spec": {"taints": None}})
-            await two.server.objects.create(core.POD, pod("large", cpu="5"))
-            await clock.advance(1)
-            found = await explain(user, "pod", "large", "default")
-            await clock.advance(0)
-            for task in tasks:
-                task.cancel()
-            return found, list(one.server.objects.cached_list(QUERY))
-
-    found, left_behind = asyncio.run(run())
+async def test_a_query_reaches_the_scheduler_of_another_server(tmp_path):
+    clock, storage = VirtualClock(), SharedStorage()
+    async with secured_server(tmp_path, clock, storage) as one, secured_server(tmp_path, clock, storage) as two:
+        own = LocalClient(one.server, User("system:kube-scheduler", ("system:authenticated",)))
+        cache, user = Cache(own, clock), LocalClient(two.server)
+        scheduler = Scheduler(own, cache, clock, EventRecorder(own, clock, NAME))
+        tasks = [asyncio.create_task(part.run()) for part in (cache, scheduler)]
+        await user.create(core.NODE, make_node("a"))
+        await user.patch(core.NODE, "a", {"spec": {"taints": None}})
+        await two.server.objects.create(core.POD, pod("large", cpu="5"))
+        await clock.advance(1)
+        found = await explain(user, "pod", "large", "default")
+        await clock.advance(0)
+        for task in tasks:
+            task.cancel()
+        found, left_behind = found, list(one.server.objects.cached_list(QUERY))
     assert found.decision["nearMisses"][0]["obstacles"][0]["problem"].startswith("lacks 1 CPU")
     assert left_behind == []

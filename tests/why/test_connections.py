@@ -13,7 +13,7 @@ from kajitori.why.connections import connection_hops, explain_connection
 from kajitori.why.explanation import WhyError
 from kajitori.why.policies import End
 from tests.support.network import policies as some
-from tests.support.why import grant, in_cluster, pod
+from tests.support.why import grant, pod
 
 
 def some_end(rng, number, labels):
@@ -59,7 +59,6 @@ def policy(name, **spec):
     return {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": name}, "spec": spec}
 
 
-@in_cluster
 async def test_it_names_the_policy_that_blocks_or_allows(cluster):
     async def explained(client=cluster.client, target="db", port="sql"):
         return await explain_connection(client, ("default", "web"), ("default", target), port)

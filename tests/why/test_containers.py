@@ -1,4 +1,3 @@
-import asyncio
 import base64
 import json
 
@@ -13,26 +12,22 @@ CRASHING = {"waiting": {"reason": "CrashLoopBackOff"}}
 CREATING = {"waiting": {"reason": "ContainerCreating"}}
 
 
-def runtime_causes(document, events, images=(), others=()):
+async def runtime_causes(document, events, images=(), others=()):
     """The causes for a pod whose status and events a kubelet has written."""
-
-    async def run():
-        async with ControlPlane() as plane:
-            status = {"conditions": [{"type": "Ready", "status": "True"}], "images": [{"names": list(images)}]}
-            await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}, "status": status})
-            for each in others:
-                await plane.add(each)
-            document["spec"]["nodeName"] = "n"
-            about = object_reference(await plane.add(document))
-            for number, event in enumerate(events):
-                own = {
-                    "metadata": {"name": f"e{number}", "namespace": "default"},
-                    "involvedObject": about | event["involvedObject"],
-                }
-                await plane.add({"apiVersion": "v1", "kind": "Event", **event, **own})
-            return (await explain(plane.client, "pod", "p", "default", plane.clock)).causes
-
-    return asyncio.run(run())
+    async with ControlPlane() as plane:
+        status = {"conditions": [{"type": "Ready", "status": "True"}], "images": [{"names": list(images)}]}
+        await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}, "status": status})
+        for each in others:
+            await plane.add(each)
+        document["spec"]["nodeName"] = "n"
+        about = object_reference(await plane.add(document))
+        for number, event in enumerate(events):
+            own = {
+                "metadata": {"name": f"e{number}", "namespace": "default"},
+                "involvedObject": about | event["involvedObject"],
+            }
+            await plane.add({"apiVersion": "v1", "kind": "Event", **event, **own})
+        return (await explain(plane.client, "pod", "p", "default", plane.clock)).causes
 
 
 def warning(reason, message, container=""):
@@ -68,13 +63,13 @@ def crashed(**ended):
         ({"state": CREATING}, warning("FailedCreatePodSandBox", "no address"), "network", "no address"),
     ],
 )
-def test_the_cause_comes_from_the_status_and_the_events(status, event, category, words):
+async def test_the_cause_comes_from_the_status_and_the_events(status, event, category, words):
     document = pod("p")
     document["spec"]["containers"][0] |= {
         f"{each}Probe": {"tcpSocket": {"port": 80}} for each in ("readiness", "liveness")
     }
     document["status"] = {"phase": "Pending", "containerStatuses": [{"name": "app", **status}]}
-    (cause,) = runtime_causes(document, [event] if event else [])
+    (cause,) = await runtime_causes(document, [event] if event else [])
     assert (cause.category, words in cause.message, bool(cause.fix)) == (category, True, True)
 
 
@@ -87,13 +82,13 @@ def test_the_cause_comes_from_the_status_and_the_events(status, event, category,
         ("registry.example", [], "unauthorized"),
     ],
 )
-def test_a_denied_pull_is_compared_with_the_pull_secrets(registry, used, case):
+async def test_a_denied_pull_is_compared_with_the_pull_secrets(registry, used, case):
     text = base64.b64encode(json.dumps({"auths": {registry: {"password": "hunter22"}}}).encode()).decode()
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "regcred", "namespace": "default"}}
     secret |= {"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": text}}
     document = with_status(state={"waiting": {"reason": "ErrImagePull", "message": "401 Unauthorized"}})
     document["spec"]["imagePullSecrets"] = [{"name": each} for each in used]
-    (cause,) = runtime_causes(document, [], others=[secret])
+    (cause,) = await runtime_causes(document, [], others=[secret])
     assert cause.case == case and "hunter22" not in str(cause)
 
 
@@ -107,22 +102,22 @@ def test_a_denied_pull_is_compared_with_the_pull_secrets(registry, used, case):
         ("NetworkNotReady", "cni plugin not initialized", "plugin"),
     ],
 )
-def test_the_kubelets_message_selects_the_fix(reason, message, case):
+async def test_the_kubelets_message_selects_the_fix(reason, message, case):
     document = pod("p") | {"status": {"phase": "Pending", "containerStatuses": [{"name": "app", "state": CREATING}]}}
-    assert [each.case for each in runtime_causes(document, [warning(reason, message)])] == [case]
+    assert [each.case for each in await runtime_causes(document, [warning(reason, message)])] == [case]
 
 
-def test_the_response_to_a_probe_counts_more_than_a_closed_port_during_the_restart():
+async def test_the_response_to_a_probe_counts_more_than_a_closed_port_during_the_restart():
     document = with_status(**crashed(exitCode=137))
     document["spec"]["containers"][0]["livenessProbe"] = {"httpGet": {"port": 80, "scheme": "HTTPS"}}
     errors = ("server gave HTTP response to HTTPS client", "connection refused")
     events = [warning("Unhealthy", f"Liveness probe failed: {each}", "app") for each in errors]
-    assert [each.case for each in runtime_causes(document, events)] == ["scheme"]
+    assert [each.case for each in await runtime_causes(document, events)] == ["scheme"]
 
 
-def test_a_pod_that_the_kubelet_evicted():
+async def test_a_pod_that_the_kubelet_evicted():
     document = pod("p") | {"status": {"phase": "Failed", "reason": "Evicted", "message": "low on memory"}}
-    assert [(each.category, each.message) for each in runtime_causes(document, [])] == [("node", "low on memory")]
+    assert [(each.category, each.message) for each in await runtime_causes(document, [])] == [("node", "low on memory")]
 
 
 def with_status(**status):
@@ -132,23 +127,23 @@ def with_status(**status):
 @pytest.mark.parametrize(
     ("code", "case"), [(0, "finished"), (1, "silent"), (126, "not_run"), (127, "not_run"), (139, "segfault")]
 )
-def test_the_exit_code_selects_the_case(code, case):
-    (cause,) = runtime_causes(with_status(**crashed(exitCode=code)), [])
+async def test_the_exit_code_selects_the_case(code, case):
+    (cause,) = await runtime_causes(with_status(**crashed(exitCode=code)), [])
     assert (cause.check, cause.case, cause.parameters["code"]) == ("container-exit", case, str(code))
 
 
 @pytest.mark.parametrize(("reason", "code"), [("Unknown", 255), ("ContainerStatusUnknown", 137)])
-def test_a_container_that_was_lost_with_its_node_has_not_crashed(reason, code):
+async def test_a_container_that_was_lost_with_its_node_has_not_crashed(reason, code):
     ended = {"reason": reason, "exitCode": code, "finishedAt": "2100-01-01T00:00:00Z"}
     restarted = with_status(state={"running": {}}, ready=True, restartCount=4, lastState={"terminated": ended})
     restarted["spec"]["containers"][0]["livenessProbe"] = {"tcpSocket": {"port": 80}}
-    (cause,) = runtime_causes(restarted, [warning("Unhealthy", "Liveness probe failed: refused", "app")])
+    (cause,) = await runtime_causes(restarted, [warning("Unhealthy", "Liveness probe failed: refused", "app")])
     assert (cause.category, cause.case, cause.state) == ("node", "lost", "progressing")
     assert "logs of node n " in cause.fix
 
     failed = with_status(state={"terminated": ended})
     failed["spec"]["restartPolicy"], failed["status"]["phase"] = "Never", "Failed"
-    assert [(each.case, each.state) for each in runtime_causes(failed, [])] == [("lost", "broken")]
+    assert [(each.case, each.state) for each in await runtime_causes(failed, [])] == [("lost", "broken")]
 
 
 @pytest.mark.parametrize(
@@ -159,6 +154,6 @@ def test_a_container_that_was_lost_with_its_node_has_not_crashed(reason, code):
         (["docker.io/library/app:1", "localhost/other:1"], "load the image"),
     ],
 )
-def test_a_missing_image_names_similar_ones_on_the_node(images, beginning):
-    (cause,) = runtime_causes(with_status(state={"waiting": {"reason": "ErrImageNeverPull"}}), [], images)
+async def test_a_missing_image_names_similar_ones_on_the_node(images, beginning):
+    (cause,) = await runtime_causes(with_status(state={"waiting": {"reason": "ErrImageNeverPull"}}), [], images)
     assert cause.fix.startswith(beginning)

@@ -6,7 +6,6 @@ from kajitori.api.errors import Forbidden, InternalError, NotFound, TooManyReque
 from kajitori.client.interface import Disconnected
 from kajitori.why.questions import Question, respond
 from kajitori.why.view import View
-from tests.support.why import in_cluster
 from tests.why.catalogue.manifests import WEB, app, service
 
 
@@ -35,7 +34,6 @@ class Flaky:
         return await self._client.raw(method, path, *arguments, **options)
 
 
-@in_cluster
 async def test_any_failed_read_makes_the_result_unknown(cluster):
     async def ask(client, *words):
         return await respond(Question(words=words), View(client, cluster.clock), "default")
@@ -55,7 +53,6 @@ async def test_any_failed_read_makes_the_result_unknown(cluster):
     assert (await ask(Flaky(cluster.client, "pods", Forbidden("no")))).exit_code("broken") == 1
 
 
-@in_cluster
 async def test_the_errors_of_a_proxy_are_failed_reads(cluster):
     await cluster.apply([WEB])
     await cluster.advance(5)
@@ -65,7 +62,6 @@ async def test_the_errors_of_a_proxy_are_failed_reads(cluster):
         assert (await respond(Question(), View(client, cluster.clock), "default")).exit_code("never") == 3, name
 
 
-@in_cluster
 async def test_a_connection_between_pods_is_unknown_after_a_failed_read(cluster):
     await cluster.apply([app(name=name, kind="Pod") for name in "ab"])
     await cluster.advance(5)
@@ -76,7 +72,6 @@ async def test_a_connection_between_pods_is_unknown_after_a_failed_read(cluster)
     assert (await respond(question, view, "default")).result.state == "unknown"
 
 
-@in_cluster
 async def test_a_lost_connection_to_a_container_is_a_failed_read(cluster):
     def upgrade(*_arguments):
         raise Disconnected("reset")

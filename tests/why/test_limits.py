@@ -84,26 +84,23 @@ def test_trial_undoes_a_partly_failed_attempt(core):
     assert not any(core.cluster.nodes.pods) and not core.cluster.nodes.requested_of("cpu").any()
 
 
-def test_the_api_server_limits_the_open_queries_of_each_user():
-    async def run():
-        clock, sent = VirtualClock(), []
-        relay = SchedulerRelay(SimpleNamespace(has_other_writers=False), clock)
-        relay.connect([NAME]).start(SimpleNamespace(writable=True, write=lambda line: sent.append(orjson.loads(line))))
-        about_pod = {"scheduler": NAME, "uid": "any"}
-        asked = [(TRIAL, "a"), (TRIAL, "b"), *[(about_pod, "a")] * USER_OPEN_MAX]
-        tasks = [asyncio.create_task(relay.ask(*each)) for each in asked]
-        await clock.settle()
-        for question, what in ((TRIAL, "a trial"), (about_pod, "8 queries")):
-            with pytest.raises(TooManyRequests, match=f"'a' already has {what} waiting"):
-                await relay.ask(question, "a")
-        first = sent[0]["object"]
-        assert (first["spec"]["user"], first["spec"]["expires"]) == ("a", clock.now() + TIMEOUT_S)
-        await relay.responded(first["metadata"]["name"], {"error": "later", "retryAfterSeconds": 7})
-        with pytest.raises(TooManyRequests, match="later") as raised:
-            await tasks[0]
-        assert raised.value.details["retryAfterSeconds"] == 7
-        tasks.append(asyncio.create_task(relay.ask(TRIAL, "a")))
-        await clock.settle()
-        assert len(sent) == len(asked) + 1
-
-    asyncio.run(run())
+async def test_the_api_server_limits_the_open_queries_of_each_user():
+    clock, sent = VirtualClock(), []
+    relay = SchedulerRelay(SimpleNamespace(has_other_writers=False), clock)
+    relay.connect([NAME]).start(SimpleNamespace(writable=True, write=lambda line: sent.append(orjson.loads(line))))
+    about_pod = {"scheduler": NAME, "uid": "any"}
+    asked = [(TRIAL, "a"), (TRIAL, "b"), *[(about_pod, "a")] * USER_OPEN_MAX]
+    tasks = [asyncio.create_task(relay.ask(*each)) for each in asked]
+    await clock.settle()
+    for question, what in ((TRIAL, "a trial"), (about_pod, "8 queries")):
+        with pytest.raises(TooManyRequests, match=f"'a' already has {what} waiting"):
+            await relay.ask(question, "a")
+    first = sent[0]["object"]
+    assert (first["spec"]["user"], first["spec"]["expires"]) == ("a", clock.now() + TIMEOUT_S)
+    await relay.responded(first["metadata"]["name"], {"error": "later", "retryAfterSeconds": 7})
+    with pytest.raises(TooManyRequests, match="later") as raised:
+        await tasks[0]
+    assert raised.value.details["retryAfterSeconds"] == 7
+    tasks.append(asyncio.create_task(relay.ask(TRIAL, "a")))
+    await clock.settle()
+    assert len(sent) == len(asked) + 1

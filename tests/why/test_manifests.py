@@ -3,14 +3,13 @@ import pytest
 from kajitori.api.kinds import apps, core
 from kajitori.why.explanation import WhyError
 from kajitori.why.manifests import explain_manifests
-from tests.support.why import in_cluster, pod, quota, workload
+from tests.support.why import pod, quota, workload
 
 
 async def would(cluster, *objects):
     return await explain_manifests(cluster.client, objects, "default")
 
 
-@in_cluster
 async def test_workloads_are_placed_one_after_the_other_and_leave_no_trace(cluster):
     objects = workload("DaemonSet", "agent", cpu="1"), workload("Deployment", "web", 5, cpu="1500m")
     for _ in range(2):
@@ -29,7 +28,6 @@ async def test_workloads_are_placed_one_after_the_other_and_leave_no_trace(clust
     ]
 
 
-@in_cluster
 async def test_quota_and_limit_ranges_apply(cluster):
     limits = {"limits": [{"type": "Container", "default": {"memory": "1Gi"}, "max": {"cpu": "2"}}]}
     limit_range = {"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "l"}, "spec": limits}
@@ -44,7 +42,6 @@ async def test_quota_and_limit_ranges_apply(cluster):
     assert (agent.ok, agent.summary, agent.causes[0].category) == (False, "would fit in part: 1 of 2 pods", "quota")
 
 
-@in_cluster
 async def test_objects_of_the_same_manifest_need_not_exist(cluster):
     def other(kind, name, **fields):
         return {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, **fields}
@@ -61,7 +58,6 @@ async def test_objects_of_the_same_manifest_need_not_exist(cluster):
         await would(cluster, *bundled)
 
 
-@in_cluster
 async def test_invalid_manifests_are_rejected_with_the_field(cluster):
     misspelled, empty = pod("p", nodeSelectr={}), {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "empty"}}
     found = await would(cluster, misspelled, empty, workload("Deployment", "web", "many"), pod("odd", volumes=[3]))

@@ -19,7 +19,6 @@ from kajitori.why.questions import Question
 from kajitori.why.scan import scan
 from kajitori.why.traffic import follow_url
 from kajitori.why.view import View
-from tests.support.why import in_cluster
 from tests.why.catalogue.manifests import app, behave, doc, service
 from tests.why.snapshots import ask, pod
 from tests.why.test_errors import LINES
@@ -118,7 +117,6 @@ def test_a_password_that_was_taken_for_a_host_is_not_the_name_of_a_finding():
     assert document["findings"] and "planted" not in json.dumps(document)
 
 
-@in_cluster
 async def test_no_result_has_a_value_that_the_pod_knows(cluster):
     await cluster.apply(
         [
@@ -158,7 +156,6 @@ def test_a_value_within_a_secret_is_hidden_unless_it_is_an_address(key, text, is
     assert mask.finds_credential("bad Planted12345") == is_hidden
 
 
-@in_cluster
 async def test_the_rejection_of_a_manifest_has_none_of_its_credentials(cluster):
     manifest = app("env: [{name: TOKEN, value: Planted1}], imagePullPolicy: Planted1")
     (found,) = await explain_manifests(cluster.client, [manifest], "default")

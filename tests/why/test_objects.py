@@ -4,7 +4,7 @@ from kajitori.api.kinds import core
 from kajitori.why.explanation import Cause, Explanation, WhyError
 from kajitori.why.objects import explain
 from kajitori.why.text import render
-from tests.support.why import in_cluster, pod, quota, workload
+from tests.support.why import pod, quota, workload
 
 
 async def why(cluster, kind, name):
@@ -15,7 +15,6 @@ def causes(found):
     return [(cause.category, cause.reason) for cause in found.causes]
 
 
-@in_cluster
 async def test_a_pending_pod_gets_its_filters_the_nearest_miss_and_the_smallest_change(cluster):
     await cluster.client.patch(core.NODE, "simulated-1", {"spec": {"taints": [{"key": "gpu", "effect": "NoSchedule"}]}})
     await cluster.apply([pod("first", cpu="2250m"), pod("second", cpu="2")])
@@ -38,7 +37,6 @@ async def test_a_pending_pod_gets_its_filters_the_nearest_miss_and_the_smallest_
     ]
 
 
-@in_cluster
 async def test_the_fix_keeps_a_pod_on_the_nodes_that_it_selects(cluster):
     pool = {"metadata": {"labels": {"pool": "batch"}}, "spec": {"taints": [{"key": "batch", "effect": "NoSchedule"}]}}
     await cluster.client.patch(core.NODE, "simulated-2", pool)
@@ -48,7 +46,6 @@ async def test_the_fix_keeps_a_pod_on_the_nodes_that_it_selects(cluster):
     assert cause.fix.startswith("to fit on simulated-2, ") and "tolerat" in cause.fix
 
 
-@in_cluster
 async def test_a_near_miss_lists_every_obstacle(cluster):
     await cluster.client.patch(core.NODE, "simulated-1", {"spec": {"unschedulable": True}})
     term = {"matchExpressions": [{"key": "kubernetes.io/arch", "operator": "In", "values": ["arm64"]}]}
@@ -65,7 +62,6 @@ async def test_a_near_miss_lists_every_obstacle(cluster):
     ]
 
 
-@in_cluster
 async def test_a_bound_pod_has_the_scores_from_the_time_of_the_decision(cluster):
     await cluster.apply([pod("ballast", cpu="2", nodeName="simulated-1"), pod("web", cpu="1")])
     await cluster.advance(1)
@@ -79,7 +75,6 @@ async def test_a_bound_pod_has_the_scores_from_the_time_of_the_decision(cluster)
     assert "simulated-2 (chosen)   simulated-1" in render(before)
 
 
-@in_cluster
 async def test_pods_that_the_scheduler_does_not_try_or_that_lack_a_volume(cluster):
     claim = {
         "accessModes": ["ReadWriteOnce"],
@@ -108,7 +103,6 @@ async def test_pods_that_the_scheduler_does_not_try_or_that_lack_a_volume(cluste
     assert {name: causes(await why(cluster, "pod", name))[0] for name in expected} == expected
 
 
-@in_cluster
 async def test_a_deployment_is_followed_down_to_its_pods_and_its_quota(cluster):
     await cluster.apply(quota(pods="5"))
     await cluster.advance(1)
@@ -122,7 +116,6 @@ async def test_a_deployment_is_followed_down_to_its_pods_and_its_quota(cluster):
     assert (causes(pending), pending.similar) == ([("scheduling", "Unschedulable")], 2)
 
 
-@in_cluster
 async def test_workloads_whose_pods_admission_rejects(cluster):
     await cluster.apply(
         [

@@ -7,7 +7,7 @@ from kajitori.why.explanation import WhyError
 from kajitori.why.facts.containers import RECENT_S
 from kajitori.why.objects import explain
 from kajitori.why.text import render
-from tests.support.why import in_cluster, workload
+from tests.support.why import workload
 
 
 async def why(cluster, kind, name):
@@ -23,7 +23,6 @@ def service(name, app="web", **spec):
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}
 
 
-@in_cluster
 async def test_a_pod_with_the_old_template_of_a_statefulset_must_be_deleted(cluster):
     await cluster.apply(workload("StatefulSet", "db", nodeSelector={"disk": "fast"}))
     await cluster.advance(1)
@@ -42,7 +41,6 @@ async def test_a_pod_with_the_old_template_of_a_statefulset_must_be_deleted(clus
     assert reasons(await why(cluster, "sts", "db")) == ["UpdateHeld", "Unschedulable"], "deleting it would not help"
 
 
-@in_cluster
 async def test_a_failed_creation_is_forgotten_once_the_pod_exists_in_the_same_second(cluster):
     spec = {"serviceAccountName": "late", "nodeSelector": {"disk": "fast"}}
     await cluster.apply(
@@ -55,7 +53,6 @@ async def test_a_failed_creation_is_forgotten_once_the_pod_exists_in_the_same_se
     assert reasons(await why(cluster, "sts", "db")) == reasons(await why(cluster, "job", "once")) == ["Unschedulable"]
 
 
-@in_cluster
 async def test_a_container_that_runs_again_is_reported_until_it_is_stable(cluster):
     await cluster.apply(workload("Deployment", "web"))
     await cluster.advance(5)
@@ -73,7 +70,6 @@ async def test_a_container_that_runs_again_is_reported_until_it_is_stable(cluste
     assert (await why(cluster, "deployment", "web")).ok
 
 
-@in_cluster
 async def test_a_service_without_an_address_or_without_pods(cluster):
     await cluster.apply([workload("Deployment", "web"), service("earlier", type="LoadBalancer")])
     await cluster.advance(5)
@@ -90,7 +86,6 @@ async def test_a_service_without_an_address_or_without_pods(cluster):
     assert "belongs to Service default/earlier" in found["later"].causes[0].message
 
 
-@in_cluster
 async def test_a_missing_object_points_to_its_history(cluster):
     with pytest.raises(WhyError, match="`kajitori history pod/gone -n default`"):
         await why(cluster, "po", "gone")

@@ -13,7 +13,6 @@ from kajitori.why.scan import scan
 from kajitori.why.text import render, render_scan
 from kajitori.why.traffic import follow_url
 from kajitori.why.view import View
-from tests.support.why import in_cluster
 from tests.why.catalogue.manifests import DATABASES, PORT, WEB, app, binding, doc, ingress, service
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
@@ -33,7 +32,6 @@ async def warn(cluster, obj, reason, count):
     await cluster.client.create(core.EVENT, event | {"apiVersion": "v1"} | about, "default")
 
 
-@in_cluster
 async def test_one_ready_pod_among_many_with_repeated_warnings_is_unknown_until_they_stop(cluster):
     await cluster.apply(app(spec="replicas: 3"))
     await cluster.advance(30)
@@ -45,7 +43,6 @@ async def test_one_ready_pod_among_many_with_repeated_warnings_is_unknown_until_
     assert (await why(cluster, "deploy", "web")).ok
 
 
-@in_cluster
 async def test_a_single_warning_counts_for_a_named_object_until_it_changes(cluster):
     _, created = await cluster.apply([WEB, service()])
     await cluster.advance(30)
@@ -57,7 +54,6 @@ async def test_a_single_warning_counts_for_a_named_object_until_it_changes(clust
     assert (await why(cluster, "svc", "web")).ok
 
 
-@in_cluster
 async def test_an_evicted_pod_is_reported_although_it_has_been_replaced(cluster):
     await cluster.apply(WEB)
     await cluster.advance(5)
@@ -70,7 +66,6 @@ async def test_an_evicted_pod_is_reported_although_it_has_been_replaced(cluster)
     assert await findings(cluster) == []
 
 
-@in_cluster
 async def test_a_failed_job_without_pods_is_a_finding(cluster):
     await cluster.apply(app(kind="Job", spec="backoffLimit: 0", pod="nodeSelector: {a: b}"))
     await cluster.advance(2)
@@ -79,7 +74,6 @@ async def test_a_failed_job_without_pods_is_a_finding(cluster):
     assert len(await findings(cluster)) == 1
 
 
-@in_cluster
 async def test_the_usual_ways_in_which_operators_report_trouble(cluster):
     await cluster.apply(DATABASES)
     await cluster.advance(1)
@@ -95,7 +89,6 @@ async def test_the_usual_ways_in_which_operators_report_trouble(cluster):
         assert (found.state, "no replica" in render(found)) == (state, state != "healthy"), status
 
 
-@in_cluster
 async def test_a_viewer_sees_a_healthy_namespace_with_an_ingress_as_healthy(cluster):
     viewer = binding("kind: User, name: ann", "view", kind="ClusterRole")
     await cluster.apply([WEB, service(), ingress(spec="tls: [{hosts: [shop.test], secretName: tls}]"), viewer])
@@ -106,7 +99,6 @@ async def test_a_viewer_sees_a_healthy_namespace_with_an_ingress_as_healthy(clus
     assert (await scan(View(cluster.client_of("ann"), cluster.clock), "default")).state == "unknown"
 
 
-@in_cluster
 async def test_a_url_arrives_although_a_dependency_of_its_pods_is_broken(cluster):
     client = app(f"{PORT}, env: [{{name: DB_HOST, value: db}}]")
     await cluster.apply([client, service(), app(PORT, name="db"), service("port: 80, targetPort: sql", name="db")])
@@ -123,14 +115,10 @@ async def test_a_url_arrives_although_a_dependency_of_its_pods_is_broken(cluster
         ("notes/manifests/settings.yaml", "notes/external-database/database.yaml", "notes/manifests/web.yaml"),
     ],
 )
-def test_no_object_of_an_example_has_a_finding(files):
-    @in_cluster
-    async def run(cluster):
-        created = await cluster.apply([each for file in files for each in objects_in(EXAMPLES / file)])
-        await cluster.advance(90)
-        assert await findings(cluster) == []
-        for each in created:
-            found = await why(cluster, each["kind"], each["metadata"]["name"], each["metadata"].get("namespace", ""))
-            assert found.ok, render(found)
-
-    run()
+async def test_no_object_of_an_example_has_a_finding(cluster, files):
+    created = await cluster.apply([each for file in files for each in objects_in(EXAMPLES / file)])
+    await cluster.advance(90)
+    assert await findings(cluster) == []
+    for each in created:
+        found = await why(cluster, each["kind"], each["metadata"]["name"], each["metadata"].get("namespace", ""))
+        assert found.ok, render(found)

@@ -15,7 +15,7 @@ from kajitori.why.scan import scan
 from kajitori.why.text import render, render_scan
 from kajitori.why.traffic import follow_connection, follow_url
 from kajitori.why.view import View
-from tests.support.why import grant, in_cluster
+from tests.support.why import grant
 from tests.why.catalogue.manifests import DATABASES, PORT, WEB, app, behave, doc, ingress, service
 
 ROOT = Path(__file__).parents[2]
@@ -26,7 +26,6 @@ def view_of(cluster, user=""):
     return View(cluster.client_of(user) if user else cluster.client, cluster.clock)
 
 
-@in_cluster
 async def test_pods_that_lack_one_secret_are_one_finding(cluster):
     await cluster.apply(
         [app(NEEDS_SECRET, spec="replicas: 7"), app(NEEDS_SECRET, spec="replicas: 3", name="worker"), service()]
@@ -37,7 +36,6 @@ async def test_pods_that_lack_one_secret_are_one_finding(cluster):
     assert sorted(finding["affected"]) == ["Deployment default/web", "Deployment default/worker", "Service default/web"]
 
 
-@in_cluster
 async def test_the_examples_a_rollout_and_a_finished_job_are_no_findings(cluster):
     slow = behave("image: 'web:2', startsAfter: 10s, readyAfter: 20s")
     await cluster.apply([slow, app(PORT, spec="replicas: 4"), service(), app(kind="Job", name="once")])
@@ -56,14 +54,12 @@ async def test_the_examples_a_rollout_and_a_finished_job_are_no_findings(cluster
     assert states == {"progressing", "healthy"}
 
 
-@in_cluster
 async def test_only_the_built_in_services_may_lack_both_a_selector_and_endpoints(cluster):
     await cluster.apply(doc("Service", "own", "spec: {ports: [{port: 80}]}"))
     await cluster.client.delete_collection(discovery.ENDPOINT_SLICE, "default")
     assert [each.cause.root.name for each in (await scan(view_of(cluster))).findings] == ["own"]
 
 
-@in_cluster
 async def test_a_denied_read_is_unknown_and_never_healthy(cluster):
     await cluster.apply(
         [WEB, service(), *grant("ann", ["get", "list"], "deployments"), *grant("ann", ["get", "list"], "services")]
@@ -77,7 +73,6 @@ async def test_a_denied_read_is_unknown_and_never_healthy(cluster):
     assert (everything.ok, everything.state, everything.findings) == (False, "unknown", [])
 
 
-@in_cluster
 async def test_every_working_form_of_an_address_reaches_the_pod(cluster):
     _, created, *_ = await cluster.apply(
         [WEB, service(spec="type: NodePort"), ingress(), app(kind="Pod", name="client")]
@@ -105,7 +100,6 @@ async def test_every_working_form_of_an_address_reaches_the_pod(cluster):
         assert chain.summary == "fails at NetworkPolicy default/deny"
 
 
-@in_cluster
 async def test_a_custom_resource_is_explained_by_its_children_whatever_its_status(cluster):
     await cluster.apply(DATABASES)
     await cluster.advance(1)
@@ -120,28 +114,24 @@ async def test_a_custom_resource_is_explained_by_its_children_whatever_its_statu
     assert (found.state, [each.check for each in found.root_causes()]) == ("broken", ["missing-reference"])
 
 
-def test_the_journal_names_the_write_that_ended_the_health_and_who_deleted_an_object():
-    async def run():
-        async with simulated_cluster(1, journal=True) as cluster:
-            await cluster.apply(
-                [behave("image: 'web:2', runsFor: 1s, exitCode: 1"), WEB, *grant("bob", ["*"], "deployments")]
-            )
-            await cluster.advance(5)
-            bob, template = cluster.client_of("bob"), app("image: 'web:2'")["spec"]["template"]
-            await bob.patch(apps.DEPLOYMENT, "web", {"spec": {"template": template}}, "default")
-            await cluster.advance(30)
-            text = render(await explain(cluster.client, "deploy", "web", "default", cluster.clock))
-            assert "Changed: bob updated Deployment default/web at" in text
-            assert 'containers[name=app].image: "busybox:test" -> "web:2"' in text
-            await bob.delete(apps.DEPLOYMENT, "web", "default")
-            await cluster.advance(2)
-            (error,) = await asyncio.gather(explain(cluster.client, "deploy", "web", "default"), return_exceptions=True)
-            assert "bob deleted it at" in str(error)
-
-    asyncio.run(run())
+async def test_the_journal_names_the_write_that_ended_the_health_and_who_deleted_an_object():
+    async with simulated_cluster(1, journal=True) as cluster:
+        await cluster.apply(
+            [behave("image: 'web:2', runsFor: 1s, exitCode: 1"), WEB, *grant("bob", ["*"], "deployments")]
+        )
+        await cluster.advance(5)
+        bob, template = cluster.client_of("bob"), app("image: 'web:2'")["spec"]["template"]
+        await bob.patch(apps.DEPLOYMENT, "web", {"spec": {"template": template}}, "default")
+        await cluster.advance(30)
+        text = render(await explain(cluster.client, "deploy", "web", "default", cluster.clock))
+        assert "Changed: bob updated Deployment default/web at" in text
+        assert 'containers[name=app].image: "busybox:test" -> "web:2"' in text
+        await bob.delete(apps.DEPLOYMENT, "web", "default")
+        await cluster.advance(2)
+        (error,) = await asyncio.gather(explain(cluster.client, "deploy", "web", "default"), return_exceptions=True)
+        assert "bob deleted it at" in str(error)
 
 
-@in_cluster
 async def test_a_log_cannot_control_the_terminal_forge_a_fix_or_ask_for_permissions(cluster):
     denial = r"User \"mallory\" cannot get resource \"secrets\" in API group \"\""
     await cluster.apply(

@@ -10,7 +10,7 @@ from kajitori.why.explanation import WhyError
 from kajitori.why.reader import Reader
 from kajitori.why.services import service_hops
 from kajitori.why.urls import explain_url
-from tests.support.why import grant, in_cluster, pod
+from tests.support.why import grant, pod
 
 
 def service(name, target, app="web", namespace="default"):
@@ -43,7 +43,6 @@ async def outline(client, url):
     )
 
 
-@in_cluster
 async def test_an_ingress_leads_to_pods_or_to_the_broken_link(cluster):
     services = [service("web", "http"), service("named", "web"), service("numbered", 80)]
     services += [service("empty", 80, "none"), service("pending", 80, "large")]
@@ -102,7 +101,6 @@ async def test_an_ingress_leads_to_pods_or_to_the_broken_link(cluster):
             await explain_url(cluster.client, url)
 
 
-@in_cluster
 async def test_an_http_route_leads_to_pods_or_to_the_broken_link(cluster):
     def document(kind, name, namespace="default", **spec):
         metadata = {"name": name, "namespace": namespace}
@@ -139,7 +137,6 @@ async def test_an_http_route_leads_to_pods_or_to_the_broken_link(cluster):
     assert await outline(cluster.client, "http://shop.test:81/web") == "Ingress:NoRule!"
 
 
-@in_cluster
 async def test_the_ingress_of_another_controller_is_unknown_until_it_has_an_address(cluster):
     other = {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": {"name": "traefik"}}
     other["spec"] = {"controller": "traefik.io/ingress-controller"}
@@ -153,7 +150,6 @@ async def test_the_ingress_of_another_controller_is_unknown_until_it_has_an_addr
     assert await outline(cluster.client, "http://shop.test/web") == rest
 
 
-@in_cluster
 async def test_names_are_below_the_clusters_own_domain(cluster):
     metadata = {"name": "kajitori-cluster", "namespace": "kube-system"}
     facts = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"clusterDomain": "corp.test"}}
@@ -163,7 +159,6 @@ async def test_names_are_below_the_clusters_own_domain(cluster):
     assert await outline(cluster.client, "http://web.default.svc.cluster.local") == "Service:WrongDomain!"
 
 
-@in_cluster
 async def test_a_backend_in_another_namespace_is_named(cluster):
     backends = {"web": ("web", 80), "api": ("api", 80)}
     await cluster.apply([service("web", 80, namespace="kube-public"), ingress("shop", backends)])
@@ -173,7 +168,6 @@ async def test_a_backend_in_another_namespace_is_named(cluster):
     assert absent.hops[-1].fix == "create it, or correct the name"
 
 
-@in_cluster
 async def test_a_missing_service_is_searched_in_other_namespaces(cluster):
     """The name in a route's backendRef may contain any character."""
     await cluster.apply(service("web", 80, namespace="kube-public"))
