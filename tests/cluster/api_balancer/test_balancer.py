@@ -72,122 +72,102 @@ async def running(cluster: Cluster, own: str, known: Sequence[str], alias: str =
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-def test_local_server_is_preferred_then_the_fastest(clock: VirtualClock, cluster: Cluster) -> None:
-    async def scenario() -> None:
-        cluster.delays_s = {OWN: 0.5, A: 0.2, B: 0.1}
-        async with running(cluster, OWN, (A, B)) as switch:
-            await clock.advance(1)
-            assert await switch.choose() == OWN
-        async with running(cluster, "", (A, B)) as switch:
-            await clock.advance(1)
-            assert await switch.choose() == B
-
-    asyncio.run(scenario())
+async def test_local_server_is_preferred_then_the_fastest(clock: VirtualClock, cluster: Cluster) -> None:
+    cluster.delays_s = {OWN: 0.5, A: 0.2, B: 0.1}
+    async with running(cluster, OWN, (A, B)) as switch:
+        await clock.advance(1)
+        assert await switch.choose() == OWN
+    async with running(cluster, "", (A, B)) as switch:
+        await clock.advance(1)
+        assert await switch.choose() == B
 
 
 @pytest.mark.parametrize("state", ["ill", "frozen"])
-def test_unhealthy_server_is_abandoned_within_three_seconds(clock: VirtualClock, cluster: Cluster, state: str) -> None:
-    async def scenario() -> None:
-        async with running(cluster, "", (A,)) as switch:
-            await clock.advance(1.05)
-            assert await switch.choose() == A
-            cluster.servers = {A}
-            cluster.names = (A, B)
-            await clock.advance(10)
-            getattr(cluster, state).add(A)
-            since_s = clock.monotonic()
-            await clock.advance(4)
-            [(left_s, server)] = cluster.left
-            assert server == A
-            assert left_s - since_s <= 3.0
-            assert await switch.choose() == B
-
-    asyncio.run(scenario())
-
-
-def test_lost_connection_triggers_an_immediate_health_check(clock: VirtualClock, cluster: Cluster) -> None:
-    async def scenario() -> None:
-        async with running(cluster, "", (A, B)) as switch:
-            await clock.advance(0.5)
-            first = await switch.choose()
-            cluster.ill.add(first)
-            switch.lost(first)
-            await clock.advance(0.2)
-            assert await switch.choose() == ({A, B} - {first}).pop()
-
-    asyncio.run(scenario())
-
-
-def test_only_server_keeps_its_connections_while_unresponsive(clock: VirtualClock, cluster: Cluster) -> None:
-    async def scenario() -> None:
-        async with running(cluster, "", (A, B)) as switch:
-            await clock.advance(0.5)
-            cluster.servers = {A, B}
-            cluster.frozen = {A, B}
-            await clock.advance(60)
-            assert cluster.left == []
-            cluster.frozen = {A}
-            await clock.advance(5)
-            assert [server for _, server in cluster.left] == [A]
-            assert await switch.choose() == B
-
-    asyncio.run(scenario())
-
-
-def test_a_new_connection_waits_for_the_first_server(clock: VirtualClock, cluster: Cluster) -> None:
-    async def scenario() -> None:
-        cluster.ill = {A}
-        async with running(cluster, "", (A,)) as switch:
-            waiting = asyncio.ensure_future(switch.choose())
-            await clock.advance(30)
-            assert not waiting.done()
-            cluster.ill.clear()
-            await clock.advance(2)
-            assert waiting.result() == A
-
-    asyncio.run(scenario())
-
-
-def test_recovered_local_server_gets_new_connections(clock: VirtualClock, cluster: Cluster) -> None:
-    async def scenario() -> None:
+async def test_unhealthy_server_is_abandoned_within_three_seconds(
+    clock: VirtualClock, cluster: Cluster, state: str
+) -> None:
+    async with running(cluster, "", (A,)) as switch:
+        await clock.advance(1.05)
+        assert await switch.choose() == A
+        cluster.servers = {A}
         cluster.names = (A, B)
-        cluster.ill = {OWN}
-        async with running(cluster, OWN, (A, B), alias=A) as switch:
-            await clock.advance(1)
-            assert await switch.choose() == B
-            cluster.servers = {B}
-            cluster.ill.clear()
-            await clock.advance(2 * LEARN_S)
-            assert await switch.choose() == OWN
-            assert cluster.left == []
-        assert A not in cluster.asked  # it is the own one
-
-    asyncio.run(scenario())
+        await clock.advance(10)
+        getattr(cluster, state).add(A)
+        since_s = clock.monotonic()
+        await clock.advance(4)
+        [(left_s, server)] = cluster.left
+        assert server == A
+        assert left_s - since_s <= 3.0
+        assert await switch.choose() == B
 
 
-def test_servers_are_learned_from_their_leases_and_remembered(clock: VirtualClock, cluster: Cluster) -> None:
-    async def scenario() -> None:
-        cluster.names = (B, C)
-        async with running(cluster, "", (A,)):
-            await clock.advance(2 * LEARN_S)
-        assert cluster.saved == [(B, C, A)]
+async def test_lost_connection_triggers_an_immediate_health_check(clock: VirtualClock, cluster: Cluster) -> None:
+    async with running(cluster, "", (A, B)) as switch:
+        await clock.advance(0.5)
+        first = await switch.choose()
+        cluster.ill.add(first)
+        switch.lost(first)
+        await clock.advance(0.2)
+        assert await switch.choose() == ({A, B} - {first}).pop()
 
-    asyncio.run(scenario())
+
+async def test_only_server_keeps_its_connections_while_unresponsive(clock: VirtualClock, cluster: Cluster) -> None:
+    async with running(cluster, "", (A, B)) as switch:
+        await clock.advance(0.5)
+        cluster.servers = {A, B}
+        cluster.frozen = {A, B}
+        await clock.advance(60)
+        assert cluster.left == []
+        cluster.frozen = {A}
+        await clock.advance(5)
+        assert [server for _, server in cluster.left] == [A]
+        assert await switch.choose() == B
+
+
+async def test_a_new_connection_waits_for_the_first_server(clock: VirtualClock, cluster: Cluster) -> None:
+    cluster.ill = {A}
+    async with running(cluster, "", (A,)) as switch:
+        waiting = asyncio.ensure_future(switch.choose())
+        await clock.advance(30)
+        assert not waiting.done()
+        cluster.ill.clear()
+        await clock.advance(2)
+        assert waiting.result() == A
+
+
+async def test_recovered_local_server_gets_new_connections(clock: VirtualClock, cluster: Cluster) -> None:
+    cluster.names = (A, B)
+    cluster.ill = {OWN}
+    async with running(cluster, OWN, (A, B), alias=A) as switch:
+        await clock.advance(1)
+        assert await switch.choose() == B
+        cluster.servers = {B}
+        cluster.ill.clear()
+        await clock.advance(2 * LEARN_S)
+        assert await switch.choose() == OWN
+        assert cluster.left == []
+    assert A not in cluster.asked  # it is the own one
+
+
+async def test_servers_are_learned_from_their_leases_and_remembered(clock: VirtualClock, cluster: Cluster) -> None:
+    cluster.names = (B, C)
+    async with running(cluster, "", (A,)):
+        await clock.advance(2 * LEARN_S)
+    assert cluster.saved == [(B, C, A)]
 
 
 @pytest.mark.parametrize(("listed_at_s", "notice_s"), [(0, 0.5), (100, 6)])
-def test_a_worker_survives_its_only_known_server_soon_after_another_is_listed(clock, cluster, listed_at_s, notice_s):
-    async def scenario() -> None:
-        cluster.names = (A,)
-        async with running(cluster, "", (A,)) as switch:
-            await clock.advance(listed_at_s)
-            cluster.names = (A, B)
-            await clock.advance(notice_s)
-            cluster.ill.add(A)
-            await clock.advance(3)
-            assert await switch.choose() == B
-
-    asyncio.run(scenario())
+async def test_a_worker_survives_its_only_known_server_soon_after_another_is_listed(
+    clock, cluster, listed_at_s, notice_s
+):
+    cluster.names = (A,)
+    async with running(cluster, "", (A,)) as switch:
+        await clock.advance(listed_at_s)
+        cluster.names = (A, B)
+        await clock.advance(notice_s)
+        cluster.ill.add(A)
+        await clock.advance(3)
+        assert await switch.choose() == B
 
 
 def test_stopped_servers_are_listed_last_and_expire() -> None:
@@ -206,31 +186,25 @@ def test_new_server_gets_its_share_of_machines() -> None:
 
 
 @pytest.mark.parametrize("stalls_s", [2.2, 3.0, 5.0])
-def test_slow_shared_datastore_causes_no_failover(clock: VirtualClock, cluster: Cluster, stalls_s: float) -> None:
+async def test_slow_shared_datastore_causes_no_failover(clock: VirtualClock, cluster: Cluster, stalls_s: float) -> None:
     async def is_ready(server: str) -> bool:
         """The store stalls at the beginning of every seven seconds, and servers wait two seconds for it."""
         left_s = max(stalls_s - clock.monotonic() % 7, 0.01)
         await clock.sleep(min(left_s, 2.0))
         return left_s <= 2.0
 
-    async def scenario() -> None:
-        async with running(cluster, "", (A, B, C)) as switch:
-            await clock.advance(1)
-            cluster.servers = {await switch.choose()}
-            cluster.is_ready = is_ready  # type: ignore[method-assign]
-            await clock.advance(300)
-            assert cluster.left == []
-
-    asyncio.run(scenario())
+    async with running(cluster, "", (A, B, C)) as switch:
+        await clock.advance(1)
+        cluster.servers = {await switch.choose()}
+        cluster.is_ready = is_ready  # type: ignore[method-assign]
+        await clock.advance(300)
+        assert cluster.left == []
 
 
-def test_failing_server_is_abandoned_even_for_a_slow_one(clock: VirtualClock, cluster: Cluster) -> None:
-    async def scenario() -> None:
-        cluster.delays_s = {B: 1.5}
-        async with running(cluster, "", (A, B)) as switch:
-            await clock.advance(1)
-            cluster.frozen, cluster.servers = {A}, {A}
-            await clock.advance(20)
-            assert ([server for _, server in cluster.left], await switch.choose()) == ([A], B)
-
-    asyncio.run(scenario())
+async def test_failing_server_is_abandoned_even_for_a_slow_one(clock: VirtualClock, cluster: Cluster) -> None:
+    cluster.delays_s = {B: 1.5}
+    async with running(cluster, "", (A, B)) as switch:
+        await clock.advance(1)
+        cluster.frozen, cluster.servers = {A}, {A}
+        await clock.advance(20)
+        assert ([server for _, server in cluster.left], await switch.choose()) == ([A], B)

@@ -22,7 +22,7 @@ async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
     writer.close()
 
 
-class World:
+class SteeredRelay:
     """A relay that leads to `chosen`."""
 
     def __init__(self, clock=None, most: int = 100) -> None:
@@ -41,103 +41,87 @@ class World:
 @asynccontextmanager
 async def relaying(serve: Serve = echo, **settings):
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
-    world = World(**settings)
-    world.chosen = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
-    world.port = await world.relay.listen(("127.0.0.1",), 0)
+    steered = SteeredRelay(**settings)
+    steered.chosen = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    steered.port = await steered.relay.listen(("127.0.0.1",), 0)
     try:
-        yield world
+        yield steered
     finally:
-        world.relay.close()
+        steered.relay.close()
         server.close()
 
 
-def test_bytes_go_both_ways_even_when_a_reader_is_slow() -> None:
+async def test_bytes_go_both_ways_even_when_a_reader_is_slow() -> None:
     sent = bytes(range(256)) * 40_000
 
-    async def scenario() -> None:
-        async with relaying() as world:
-            reader, writer = await world.open()
-            writer.write(sent)  # ten megabytes, more than the sockets hold, before the first is read
-            assert await reader.readexactly(len(sent)) == sent
-            assert dict(world.relay.servers) == {world.chosen: 1}
-            writer.close()
-            while world.relay.servers:
-                await asyncio.sleep(0)
-            assert world.lost == []
-
-    asyncio.run(scenario())
+    async with relaying() as steered:
+        reader, writer = await steered.open()
+        writer.write(sent)  # ten megabytes, more than the sockets hold, before the first is read
+        assert await reader.readexactly(len(sent)) == sent
+        assert dict(steered.relay.servers) == {steered.chosen: 1}
+        writer.close()
+        while steered.relay.servers:
+            await asyncio.sleep(0)
+        assert steered.lost == []
 
 
-def test_failover_closes_client_connections_so_that_they_reconnect() -> None:
-    async def scenario() -> None:
-        async with relaying() as world, relaying() as other:
-            reader, writer = await world.open()
-            writer.write(b"one")
-            assert await reader.readexactly(3) == b"one"
-            before, world.chosen = world.chosen, other.chosen
-            world.relay.leave(before)
-            assert await reader.read() == b""
-            reader, writer = await world.open()
-            writer.write(b"two")
-            assert await reader.readexactly(3) == b"two"
-            assert dict(world.relay.servers) == {other.chosen: 1}
-
-    asyncio.run(scenario())
+async def test_failover_closes_client_connections_so_that_they_reconnect() -> None:
+    async with relaying() as steered, relaying() as other:
+        reader, writer = await steered.open()
+        writer.write(b"one")
+        assert await reader.readexactly(3) == b"one"
+        before, steered.chosen = steered.chosen, other.chosen
+        steered.relay.leave(before)
+        assert await reader.read() == b""
+        reader, writer = await steered.open()
+        writer.write(b"two")
+        assert await reader.readexactly(3) == b"two"
+        assert dict(steered.relay.servers) == {other.chosen: 1}
 
 
-def test_final_bytes_of_a_closing_server_are_delivered() -> None:
+async def test_final_bytes_of_a_closing_server_are_delivered() -> None:
     async def say(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"x" * 1_000_000)
         writer.close()
 
-    async def scenario() -> None:
-        async with relaying(say) as world:
-            reader, _ = await world.open()
-            assert len(await reader.read()) == 1_000_000
-            assert world.lost == [world.chosen]
-
-    asyncio.run(scenario())
+    async with relaying(say) as steered:
+        reader, _ = await steered.open()
+        assert len(await reader.read()) == 1_000_000
+        assert steered.lost == [steered.chosen]
 
 
-def test_connection_without_a_server_times_out() -> None:
-    async def scenario() -> None:
-        clock = VirtualClock()
-        async with relaying(clock=clock) as world:
-            served, world.chosen = world.chosen, "127.0.0.1:1"  # nothing listens there
-            reader, writer = await world.open()
-            writer.write(b"late")
-            while not world.lost:
-                await asyncio.sleep(0)
-            world.chosen = served
-            await clock.advance(1)
-            assert await reader.readexactly(4) == b"late"
+async def test_connection_without_a_server_times_out() -> None:
+    clock = VirtualClock()
+    async with relaying(clock=clock) as steered:
+        served, steered.chosen = steered.chosen, "127.0.0.1:1"  # nothing listens there
+        reader, writer = await steered.open()
+        writer.write(b"late")
+        while not steered.lost:
+            await asyncio.sleep(0)
+        steered.chosen = served
+        await clock.advance(1)
+        assert await reader.readexactly(4) == b"late"
 
-            world.choose = asyncio.Event().wait  # type: ignore[method-assign]
-            world.relay._choose = world.choose
-            reader, _ = await world.open()
-            waiting = asyncio.ensure_future(reader.read())
-            while not waiting.done():
-                await clock.advance(HOLD_S)
-            assert waiting.result() == b""
-
-    asyncio.run(scenario())
+        steered.choose = asyncio.Event().wait  # type: ignore[method-assign]
+        steered.relay._choose = steered.choose
+        reader, _ = await steered.open()
+        waiting = asyncio.ensure_future(reader.read())
+        while not waiting.done():
+            await clock.advance(HOLD_S)
+        assert waiting.result() == b""
 
 
-def test_connections_beyond_the_limit_are_rejected() -> None:
-    async def scenario() -> None:
-        async with relaying(most=1) as world:
-            reader, writer = await world.open()
-            writer.write(b"one")
-            assert await reader.readexactly(3) == b"one"
-            second, _ = await world.open()
-            assert await second.read() == b""
-            writer.write(b"on")
-            assert await reader.readexactly(2) == b"on"
-
-    asyncio.run(scenario())
+async def test_connections_beyond_the_limit_are_rejected() -> None:
+    async with relaying(most=1) as steered:
+        reader, writer = await steered.open()
+        writer.write(b"one")
+        assert await reader.readexactly(3) == b"one"
+        second, _ = await steered.open()
+        assert await second.read() == b""
+        writer.write(b"on")
+        assert await reader.readexactly(2) == b"on"
 
 
-@pytest.mark.anyio
 async def test_each_server_that_cannot_be_reached_is_reported_and_the_pauses_grow(monkeypatch) -> None:
     clock, lost, servers = VirtualClock(), [], iter("abcd")
 
@@ -154,4 +138,4 @@ async def test_each_server_that_cannot_be_reached_is_reported_and_the_pauses_gro
 @pytest.mark.parametrize(("peer", "is_accepted"), [(("127.0.0.1", 9), True), (("192.0.2.9", 9), False), (None, False)])
 def test_only_clients_on_this_machine_are_accepted(peer, is_accepted) -> None:
     near = Mock(transport=Mock(get_extra_info={"peername": peer}.get))
-    assert World().relay.accept(near) is is_accepted
+    assert SteeredRelay().relay.accept(near) is is_accepted

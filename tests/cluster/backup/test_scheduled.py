@@ -174,7 +174,7 @@ def test_the_size_is_bounded_and_a_failure_deletes_nothing(layout, monkeypatch):
     assert kept(layout) == [2, 3]
 
 
-def test_status_shows_a_failure_until_a_retry_succeeds(layout):
+async def test_status_shows_a_failure_until_a_retry_succeeds(layout):
     errors, clock = [], VirtualClock()
 
     async def attempt(*_):
@@ -182,18 +182,15 @@ def test_status_shows_a_failure_until_a_retry_succeeds(layout):
         if len(errors) < 3:
             raise CommandError("the disk is full")
 
-    async def run():
-        task = asyncio.create_task(schedule_backups(layout, clock, attempt))
-        await clock.advance(60 + 900 + 1800 + 90)
-        task.cancel()
-
-    asyncio.run(run())
+    task = asyncio.create_task(schedule_backups(layout, clock, attempt))
+    await clock.advance(60 + 900 + 1800 + 90)
+    task.cancel()
     assert errors == ["", "the disk is full", "the disk is full", ""]
 
 
 @pytest.mark.slow
-def test_the_supervisor_makes_a_backup_that_status_shows(layout):
+async def test_the_supervisor_makes_a_backup_that_status_shows(layout):
     for _ in range(2):
-        asyncio.run(back_up_if_due(layout, SystemClock()))
+        await back_up_if_due(layout, SystemClock())
     (backup,) = list_backups(layout, RECORD)
     assert cluster_status(layout.root).backup.file == str(backup.path)

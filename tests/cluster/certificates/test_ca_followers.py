@@ -33,7 +33,7 @@ class OneNode:
         return self.watchers.clear
 
 
-def test_supervisor_is_signalled_until_the_machine_reports_the_new_bundle(
+async def test_supervisor_is_signalled_until_the_machine_reports_the_new_bundle(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Also if it has the wanted CAs already: it may have led an attempt that was interrupted."""
@@ -43,18 +43,15 @@ def test_supervisor_is_signalled_until_the_machine_reports_the_new_bundle(
     monkeypatch.setattr(os, "kill", lambda *call: reported.append(call))
     node = OneNode()
 
-    async def main() -> None:
-        following = asyncio.ensure_future(follow_servers(cast(Cache, node), Layout(tmp_path), "a1"))
-        await asyncio.sleep(0)
-        for annotations, calls in (
-            ({}, 0),
-            ({WANTED: "x"}, 1),
-            ({WANTED: "x", "other": "changed"}, 1),
-            ({WANTED: "x", FOLLOWED: "x"}, 1),
-            ({WANTED: "y", FOLLOWED: "x"}, 2),
-        ):
-            node.watchers[0](WatchEventType.MODIFIED, {"metadata": {"annotations": annotations}}, None)
-            assert reported == [(7, RENEW_NOW)] * calls
-        following.cancel()
-
-    asyncio.run(main())
+    following = asyncio.ensure_future(follow_servers(cast(Cache, node), Layout(tmp_path), "a1"))
+    await asyncio.sleep(0)
+    for annotations, calls in (
+        ({}, 0),
+        ({WANTED: "x"}, 1),
+        ({WANTED: "x", "other": "changed"}, 1),
+        ({WANTED: "x", FOLLOWED: "x"}, 1),
+        ({WANTED: "y", FOLLOWED: "x"}, 2),
+    ):
+        node.watchers[0](WatchEventType.MODIFIED, {"metadata": {"annotations": annotations}}, None)
+        assert reported == [(7, RENEW_NOW)] * calls
+    following.cancel()

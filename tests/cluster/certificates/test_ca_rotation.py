@@ -61,38 +61,35 @@ def test_interrupted_rotation_resumes(tmp_path: Path, monkeypatch: pytest.Monkey
     assert not list(tmp_path.glob("*-next.*"))
 
 
-def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) -> None:
+async def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) -> None:
     clock, reported = VirtualClock(), []
     for name in ("ca.crt", "etcd/ca.crt"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text("new")
     of_server, wanted = fingerprints(tmp_path)
 
-    async def main() -> None:
-        async with ControlPlane(clock) as plane:
-            for name in ("node-1", "worker", "lost", "given-up"):
-                conditions = [{"type": "Ready", "status": "True" if name == "worker" else "Unknown"}]
-                node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}}
-                await plane.add({**node, "status": {"conditions": conditions}})
-            followers = Followers(plane.client, clock, ("node-1", "given-up"), reported.append)
-            waiting = asyncio.ensure_future(followers.follow(tmp_path))
-            await clock.advance(POLL_S)
-            worker: Object = await plane.client.get(NODE, "worker")
-            assert worker["metadata"]["annotations"][WANTED] == wanted
-            await annotate(plane.client, "worker", FOLLOWED, wanted)
-            await clock.advance(POLL_S)
-            assert not waiting.done()
-            await plane.client.delete(NODE, "lost")
-            await clock.advance(POLL_S)
-            assert waiting.done()
-
-    asyncio.run(main())
+    async with ControlPlane(clock) as plane:
+        for name in ("node-1", "worker", "lost", "given-up"):
+            conditions = [{"type": "Ready", "status": "True" if name == "worker" else "Unknown"}]
+            node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}}
+            await plane.add({**node, "status": {"conditions": conditions}})
+        followers = Followers(plane.client, clock, ("node-1", "given-up"), reported.append)
+        waiting = asyncio.ensure_future(followers.follow(tmp_path))
+        await clock.advance(POLL_S)
+        worker: Object = await plane.client.get(NODE, "worker")
+        assert worker["metadata"]["annotations"][WANTED] == wanted
+        await annotate(plane.client, "worker", FOLLOWED, wanted)
+        await clock.advance(POLL_S)
+        assert not waiting.done()
+        await plane.client.delete(NODE, "lost")
+        await clock.advance(POLL_S)
+        assert waiting.done()
     lost = "lost, which is not Ready: start it, or pass `--without lost` and join it again later"
     assert reported == [f"waiting for {lost}, worker", f"waiting for {lost}"]
     assert of_server != wanted
 
 
-def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
+async def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
     """Their members of etcd start again. A server of an older version follows only with the other CAs."""
     clock, reported = VirtualClock(), []
     for name in ("ca.crt", "etcd/ca.crt"):
@@ -100,30 +97,27 @@ def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
         (tmp_path / name).write_text("new")
     wanted, common = fingerprints(tmp_path)
 
-    async def main() -> None:
-        async with ControlPlane(clock) as plane:
-            for name in ("a2", "a3"):
-                ready = {"conditions": [{"type": "Ready", "status": "True"}]}
-                await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": ready})
+    async with ControlPlane(clock) as plane:
+        for name in ("a2", "a3"):
+            ready = {"conditions": [{"type": "Ready", "status": "True"}]}
+            await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": ready})
 
-            async def wanted_of_both() -> list[str]:
-                return [await wanted_of(plane.client, name) for name in ("a2", "a3")]
+        async def wanted_of_both() -> list[str]:
+            return [await wanted_of(plane.client, name) for name in ("a2", "a3")]
 
-            followers = Followers(plane.client, clock, (), reported.append)
-            waiting = asyncio.ensure_future(followers.follow(tmp_path, ("a2", "a3")))
-            await clock.advance(POLL_S)
-            assert await wanted_of_both() == [wanted, ""]
-            await annotate(plane.client, "a2", FOLLOWED, wanted)
-            await clock.advance(POLL_S)
-            assert await wanted_of_both() == [wanted, wanted]
-            await annotate(plane.client, "a3", FOLLOWED, common)
-            await clock.advance(POLL_S)
-            assert not waiting.done()
-            await annotate(plane.client, "a3", FOLLOWED, wanted)
-            await clock.advance(POLL_S)
-            assert waiting.done()
-
-    asyncio.run(main())
+        followers = Followers(plane.client, clock, (), reported.append)
+        waiting = asyncio.ensure_future(followers.follow(tmp_path, ("a2", "a3")))
+        await clock.advance(POLL_S)
+        assert await wanted_of_both() == [wanted, ""]
+        await annotate(plane.client, "a2", FOLLOWED, wanted)
+        await clock.advance(POLL_S)
+        assert await wanted_of_both() == [wanted, wanted]
+        await annotate(plane.client, "a3", FOLLOWED, common)
+        await clock.advance(POLL_S)
+        assert not waiting.done()
+        await annotate(plane.client, "a3", FOLLOWED, wanted)
+        await clock.advance(POLL_S)
+        assert waiting.done()
     assert reported[1:] == ["waiting for a3", "waiting for a3, which has an older version of Kajitori: upgrade it"]
 
 
@@ -152,7 +146,6 @@ def test_rotation_does_not_terminate_an_older_supervisor(tmp_path: Path, monkeyp
         old.wait()
 
 
-@pytest.mark.anyio
 async def test_a_rotation_outlasts_an_outage_and_waits_for_no_simulated_or_deleted_node(tmp_path):
     pki_files.ensure(tmp_path, (), (clock := SkippingClock()).now())
     nodes = [

@@ -85,30 +85,27 @@ def test_interrupted_transfer_writes_the_ca_bundle_last(tmp_path: Path, monkeypa
     assert {name for name, content in _shared(first).items() if content != _shared(second)[name]} == {"ca.crt"}
 
 
-def test_former_follower_can_lead_a_later_rotation(tmp_path: Path) -> None:
+async def test_former_follower_can_lead_a_later_rotation(tmp_path: Path) -> None:
     """Its node still names the CAs that another server wanted then."""
     layout = Layout(_server(tmp_path / "pki").parent)
     record = ClusterRecord(store="etcd")
 
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}})
-            await annotate(plane.client, "node-1", WANTED, fingerprint(layout.pki))
-            await publish(plane.client, layout.pki)
-            assert await _take_over(plane.client, layout, record)
-            await lead(plane.client, record.node_names)
-            Rotation(layout.pki, "ca").begin(NOW_S)
-            changed = _shared(layout.pki)
-            assert not await _take_over(plane.client, layout, record)
-            assert _shared(layout.pki) == changed
-            await withdraw(plane.client)
-            await withdraw(plane.client)
-            assert not (await plane.client.list(SECRET)).items
-
-    asyncio.run(main())
+    async with ControlPlane() as plane:
+        await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}})
+        await annotate(plane.client, "node-1", WANTED, fingerprint(layout.pki))
+        await publish(plane.client, layout.pki)
+        assert await _take_over(plane.client, layout, record)
+        await lead(plane.client, record.node_names)
+        Rotation(layout.pki, "ca").begin(NOW_S)
+        changed = _shared(layout.pki)
+        assert not await _take_over(plane.client, layout, record)
+        assert _shared(layout.pki) == changed
+        await withdraw(plane.client)
+        await withdraw(plane.client)
+        assert not (await plane.client.list(SECRET)).items
 
 
-def test_a_new_leader_continues_the_stage_that_its_supervisor_is_installing(tmp_path: Path, monkeypatch) -> None:
+async def test_a_new_leader_continues_the_stage_that_its_supervisor_is_installing(tmp_path: Path, monkeypatch) -> None:
     first = _server(tmp_path / "first")
     layout = Layout(_server(tmp_path / "pki", first).parent)
     begin, switch, _ = CARotation(first, VirtualClock()).stages()
@@ -117,30 +114,25 @@ def test_a_new_leader_continues_the_stage_that_its_supervisor_is_installing(tmp_
     switch.act()
     waits, flock = threading.Event(), fcntl.flock
 
-    async def main() -> int:
-        async with ControlPlane() as plane:
-            with changing_cas(layout.pki):
-                monkeypatch.setattr(fcntl, "flock", lambda *arguments: (waits.set(), flock(*arguments)))
-                stages = asyncio.ensure_future(take_lead(plane.client, layout, ClusterRecord(), VirtualClock()))
-                stages.add_done_callback(lambda _: waits.set())
-                await asyncio.to_thread(waits.wait)
-                install(layout.pki, seal(first))
-            return len(await stages)
-
-    assert asyncio.run(main()) == 2
+    async with ControlPlane() as plane:
+        with changing_cas(layout.pki):
+            monkeypatch.setattr(fcntl, "flock", lambda *arguments: (waits.set(), flock(*arguments)))
+            stages = asyncio.ensure_future(take_lead(plane.client, layout, ClusterRecord(), VirtualClock()))
+            stages.add_done_callback(lambda _: waits.set())
+            await asyncio.to_thread(waits.wait)
+            install(layout.pki, seal(first))
+        result = len(await stages)
+    assert result == 2
 
 
-def test_a_rotation_gives_up_on_a_control_plane_that_stays_down(tmp_path: Path) -> None:
-    async def main() -> None:
-        client, clock = mock.Mock(get=mock.AsyncMock(side_effect=Disconnected("no route"))), VirtualClock()
-        stages = asyncio.ensure_future(take_lead(client, Layout(tmp_path), ClusterRecord(nodes=1), clock))
-        await clock.advance(CONTROL_PLANE_TIMEOUT_S - 1)
-        assert not stages.done()
-        await clock.advance(2)
-        with pytest.raises(CommandError, match=r"no route.*run this again"):
-            await stages
-
-    asyncio.run(main())
+async def test_a_rotation_gives_up_on_a_control_plane_that_stays_down(tmp_path: Path) -> None:
+    client, clock = mock.Mock(get=mock.AsyncMock(side_effect=Disconnected("no route"))), VirtualClock()
+    stages = asyncio.ensure_future(take_lead(client, Layout(tmp_path), ClusterRecord(nodes=1), clock))
+    await clock.advance(CONTROL_PLANE_TIMEOUT_S - 1)
+    assert not stages.done()
+    await clock.advance(2)
+    with pytest.raises(CommandError, match=r"no route.*run this again"):
+        await stages
 
 
 def test_another_server_resumes_an_interrupted_rotation(tmp_path: Path) -> None:

@@ -13,55 +13,47 @@ from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import stub
 
 
-def test_second_server_gets_the_lock_holders_name() -> None:
+async def test_second_server_gets_the_lock_holders_name() -> None:
     clock, done = VirtualClock(), []
 
-    async def main() -> None:
-        async with ControlPlane(clock) as plane:
-            finish = asyncio.Event()
+    async with ControlPlane(clock) as plane:
+        finish = asyncio.Event()
 
-            async def rotate() -> None:
-                await finish.wait()
-                done.append("a1")
+        async def rotate() -> None:
+            await finish.wait()
+            done.append("a1")
 
-            first = asyncio.ensure_future(alone(plane.client, clock, "a1", rotate))
-            await clock.advance(1)
-            second = asyncio.ensure_future(alone(plane.client, clock, "a2", rotate))
-            await clock.advance(4 * TIMING.retry_s)
-            with pytest.raises(CommandError, match="in progress on a1, pid"):
-                await second
-            finish.set()
-            await first
-            assert (await plane.client.get(LEASE, LEASE_NAME, "kube-system"))["spec"]["holderIdentity"] == ""
-
-    asyncio.run(main())
+        first = asyncio.ensure_future(alone(plane.client, clock, "a1", rotate))
+        await clock.advance(1)
+        second = asyncio.ensure_future(alone(plane.client, clock, "a2", rotate))
+        await clock.advance(4 * TIMING.retry_s)
+        with pytest.raises(CommandError, match="in progress on a1, pid"):
+            await second
+        finish.set()
+        await first
+        assert (await plane.client.get(LEASE, LEASE_NAME, "kube-system"))["spec"]["holderIdentity"] == ""
     assert done == ["a1"]
 
 
-def test_lock_of_a_killed_command_expires() -> None:
+async def test_lock_of_a_killed_command_expires() -> None:
     clock, done = VirtualClock(), []
 
-    async def main() -> None:
-        async with ControlPlane(clock) as plane:
-            spec = {"holderIdentity": "a1, pid 7", "leaseDurationSeconds": TIMING.duration_s}
-            await plane.client.create(
-                LEASE, {"metadata": {"name": LEASE_NAME, "namespace": "kube-system"}, "spec": spec}
-            )
+    async with ControlPlane(clock) as plane:
+        spec = {"holderIdentity": "a1, pid 7", "leaseDurationSeconds": TIMING.duration_s}
+        await plane.client.create(LEASE, {"metadata": {"name": LEASE_NAME, "namespace": "kube-system"}, "spec": spec})
 
-            async def rotate() -> None:
-                done.append("a2")
+        async def rotate() -> None:
+            done.append("a2")
 
-            second = asyncio.ensure_future(alone(plane.client, clock, "a2", rotate))
-            await clock.advance(TIMING.duration_s - 1)
-            assert not done
-            await clock.advance(1 + 3 * TIMING.retry_s)
-            await second
-
-    asyncio.run(main())
+        second = asyncio.ensure_future(alone(plane.client, clock, "a2", rotate))
+        await clock.advance(TIMING.duration_s - 1)
+        assert not done
+        await clock.advance(1 + 3 * TIMING.retry_s)
+        await second
     assert done == ["a2"]
 
 
-def test_a_rotation_that_loses_the_lease_can_be_resumed(monkeypatch) -> None:
+async def test_a_rotation_that_loses_the_lease_can_be_resumed(monkeypatch) -> None:
     stub(monkeypatch, LeaderElection, "run", effect=LeadershipLost("lost"))
     with pytest.raises(CommandError, match="lost; run this again"):
-        asyncio.run(alone(None, VirtualClock(), "a1", None))
+        await alone(None, VirtualClock(), "a1", None)

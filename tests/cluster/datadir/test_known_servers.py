@@ -45,65 +45,56 @@ def respond(status: int, document: object = None) -> bytes:
 
 
 @pytest.mark.parametrize(("status", "ready"), [(200, True), (403, True), (500, False), (503, False)])
-def test_only_a_servers_own_errors_make_it_unready(tmp_path: Path, status: int, ready: bool) -> None:
-    async def scenario() -> None:
-        async with serving(tmp_path, lambda _: respond(status)) as (server, access):
-            assert await KnownServers(access, SystemClock()).is_ready(server) is ready
-
-    asyncio.run(scenario())
+async def test_only_a_servers_own_errors_make_it_unready(tmp_path: Path, status: int, ready: bool) -> None:
+    async with serving(tmp_path, lambda _: respond(status)) as (server, access):
+        assert await KnownServers(access, SystemClock()).is_ready(server) is ready
 
 
-def test_a_server_may_be_silent_or_gone(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
-    async def scenario() -> None:
-        clock = VirtualClock()
-        asked = asyncio.Event()
-        async with serving(tmp_path, lambda _: asked.set() or b"") as (server, access):
-            servers = KnownServers(access, clock)
-            asking = asyncio.ensure_future(servers.is_ready(server))
-            await asked.wait()
-            await clock.advance(10)
-            assert await asking is False
-        assert await servers.is_ready("127.0.0.1:1") is False
-
-    asyncio.run(scenario())
+async def test_a_server_may_be_silent_or_gone(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    clock = VirtualClock()
+    asked = asyncio.Event()
+    async with serving(tmp_path, lambda _: asked.set() or b"") as (server, access):
+        servers = KnownServers(access, clock)
+        asking = asyncio.ensure_future(servers.is_ready(server))
+        await asked.wait()
+        await clock.advance(10)
+        assert await asking is False
+    assert await servers.is_ready("127.0.0.1:1") is False
     assert not caplog.records
 
 
-def test_health_check_timeout_adapts_to_slow_responses(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        clock = VirtualClock()
-        replies: list[asyncio.Future[bytes]] = []
+async def test_health_check_timeout_adapts_to_slow_responses(tmp_path: Path) -> None:
+    clock = VirtualClock()
+    replies: list[asyncio.Future[bytes]] = []
 
-        class Slow(KnownServers):
-            """Each response comes when the test says so."""
+    class Slow(KnownServers):
+        """Each response comes when the test says so."""
 
-            def _client(self, server: str) -> Any:
-                return self
+        def _client(self, server: str) -> Any:
+            return self
 
-            async def raw(self, _method: str, _path: str) -> tuple[int, dict[str, str], bytes]:
-                replies.append(asyncio.get_running_loop().create_future())
-                return 200, {}, await replies[-1]
+        async def raw(self, _method: str, _path: str) -> tuple[int, dict[str, str], bytes]:
+            replies.append(asyncio.get_running_loop().create_future())
+            return 200, {}, await replies[-1]
 
-        servers = Slow(ClusterAccess(server=""), clock)
+    servers = Slow(ClusterAccess(server=""), clock)
 
-        async def responded_after(seconds: float) -> bool:
-            asking = asyncio.ensure_future(servers.is_ready(A))
-            await clock.advance(seconds)
-            if not replies[-1].done():
-                replies[-1].set_result(b"")
-            return await asking
+    async def responded_after(seconds: float) -> bool:
+        asking = asyncio.ensure_future(servers.is_ready(A))
+        await clock.advance(seconds)
+        if not replies[-1].done():
+            replies[-1].set_result(b"")
+        return await asking
 
-        assert not await responded_after(RESPONSE_S + 0.1)
-        assert await responded_after(RESPONSE_S - 0.1)
-        assert await responded_after(3 * RESPONSE_S)
-        for _ in range(60):
-            assert await responded_after(0.01)
-        assert not await responded_after(RESPONSE_S + 0.1)
-
-    asyncio.run(scenario())
+    assert not await responded_after(RESPONSE_S + 0.1)
+    assert await responded_after(RESPONSE_S - 0.1)
+    assert await responded_after(3 * RESPONSE_S)
+    for _ in range(60):
+        assert await responded_after(0.01)
+    assert not await responded_after(RESPONSE_S + 0.1)
 
 
-def test_servers_are_listed_whatever_their_clocks_say(tmp_path: Path) -> None:
+async def test_servers_are_listed_whatever_their_clocks_say(tmp_path: Path) -> None:
     def lease(address: str, renewed: str) -> object:
         metadata = {"name": address, "annotations": {"kajitori.io/server": address}}
         return {"metadata": metadata, "spec": {"renewTime": renewed, "leaseDurationSeconds": 3600}}
@@ -114,11 +105,8 @@ def test_servers_are_listed_whatever_their_clocks_say(tmp_path: Path) -> None:
         lease("no address", "2099-01-01T00:00:00Z"),
     ]
 
-    async def scenario() -> None:
-        async with serving(tmp_path, lambda _: respond(200, {"items": leases})) as (server, access):
-            assert await KnownServers(access, SystemClock()).listed(server) == [A, B]
-
-    asyncio.run(scenario())
+    async with serving(tmp_path, lambda _: respond(200, {"items": leases})) as (server, access):
+        assert await KnownServers(access, SystemClock()).listed(server) == [A, B]
 
 
 def test_the_file_of_servers_may_be_missing_or_broken(tmp_path: Path) -> None:
@@ -131,8 +119,10 @@ def test_the_file_of_servers_may_be_missing_or_broken(tmp_path: Path) -> None:
         assert read_servers(path) == ()
 
 
-def test_a_frozen_local_server_does_not_make_the_others_unready(tmp_path: Path) -> None:
-    async def main() -> None:
+async def test_a_frozen_local_server_does_not_make_the_others_unready(tmp_path: Path) -> None:
+    with socket.socket(socket.AF_UNIX) as frozen:
+        frozen.bind(str(tmp_path / "s"))
+        frozen.listen()
         async with serving(tmp_path, lambda path: respond(200)) as (address, access):
             own = pki.issue_client(pki_files.ensure(tmp_path, ("127.0.0.1",), time.time()).ca, "a", (), time.time())
             beside = replace(
@@ -141,8 +131,3 @@ def test_a_frozen_local_server_does_not_make_the_others_unready(tmp_path: Path) 
             servers = KnownServers(beside, SystemClock())
             assert await servers.is_ready(address)
             await servers.close()
-
-    with socket.socket(socket.AF_UNIX) as frozen:
-        frozen.bind(str(tmp_path / "s"))
-        frozen.listen()
-        asyncio.run(main())

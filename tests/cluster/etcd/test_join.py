@@ -13,7 +13,7 @@ OWN = Member(2, "", ("https://192.0.2.7:2380",), ())
 
 
 @pytest.mark.parametrize(("took_effect", "requests"), [(True, 1), (False, 2)])
-def test_a_learner_is_added_once_although_a_request_times_out(took_effect: bool, requests: int) -> None:
+async def test_a_learner_is_added_once_although_a_request_times_out(took_effect: bool, requests: int) -> None:
     asked: list[str] = []
 
     class Cluster:
@@ -26,10 +26,7 @@ def test_a_learner_is_added_once_although_a_request_times_out(took_effect: bool,
                 raise OutcomeUnknown("etcd 192.0.2.1:2379: no response")
             return OWN
 
-    async def main() -> Member:
-        clock = VirtualClock()
-        adding = asyncio.create_task(_add_learner(Cluster(), OWN.peer_urls[0], clock))
-        await clock.advance(2 * LOOK_S)
-        return await adding
-
-    assert (asyncio.run(main()), len(asked)) == (OWN, requests)
+    clock = VirtualClock()
+    adding = asyncio.create_task(_add_learner(Cluster(), OWN.peer_urls[0], clock))
+    await clock.advance(2 * LOOK_S)
+    assert ((await adding), len(asked)) == (OWN, requests)

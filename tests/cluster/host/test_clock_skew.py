@@ -1,6 +1,5 @@
 """`status` and `up` name the servers whose clocks differ."""
 
-import asyncio
 from email.utils import formatdate
 from pathlib import Path
 
@@ -16,7 +15,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.machines.survey import server_time_s
 
 
-def test_only_servers_with_clock_skew_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_only_servers_with_clock_skew_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     layout, clock = Layout(tmp_path), VirtualClock()
     ahead_s = {"right:6443": 2, "ahead:6443": 7200, "behind:6443": -45}
 
@@ -28,13 +27,13 @@ def test_only_servers_with_clock_skew_are_named(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(KnownServers, "headers", headers)
     prepare(layout, ClusterRecord(nodes=0), clock.now())
     write_servers(layout.servers, [*ahead_s, "down:6443"])
-    found = asyncio.run(skewed_clocks(layout, clock))
+    found = await skewed_clocks(layout, clock)
     assert {server: skew.partition(" this")[0] for server, skew in found.items()} == {
         "ahead:6443": "clock is 120 minutes ahead of",
         "behind:6443": "clock is 45 seconds behind",
     }
 
 
-def test_without_a_date_or_a_kubeconfig_no_skew_is_claimed(tmp_path):
+async def test_without_a_date_or_a_kubeconfig_no_skew_is_claimed(tmp_path):
     assert [server_time_s(headers) for headers in ({}, {"date": "soon"})] == [None, None]
-    assert asyncio.run(skewed_clocks(Layout(tmp_path), VirtualClock())) == {}
+    assert await skewed_clocks(Layout(tmp_path), VirtualClock()) == {}

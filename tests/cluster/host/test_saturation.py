@@ -22,19 +22,16 @@ from kajitori.kit.system.processes import cpu_time_s
     ],
     ids=["idle", "a burst", "busy", "saturated"],
 )
-def test_only_sustained_use_of_a_whole_core_counts(cpu_after, is_saturated, seconds):
-    async def run():
-        clock = VirtualClock()
-        began_s = clock.monotonic()
+async def test_only_sustained_use_of_a_whole_core_counts(cpu_after, is_saturated, seconds):
+    clock = VirtualClock()
+    began_s = clock.monotonic()
 
-        def read(pid):
-            return 500 + (cpu_after(clock.monotonic() - began_s) if pid == 1 else 0)
+    def read(pid):
+        return 500 + (cpu_after(clock.monotonic() - began_s) if pid == 1 else 0)
 
-        found = asyncio.ensure_future(find_saturated({"apiserver-1": 1, "apiserver-2": 2}, clock, read))
-        await clock.advance(seconds + 0.01)
-        return found.result()
-
-    assert asyncio.run(run()) == (["apiserver-1"] if is_saturated else [])
+    found = asyncio.ensure_future(find_saturated({"apiserver-1": 1, "apiserver-2": 2}, clock, read))
+    await clock.advance(seconds + 0.01)
+    assert found.result() == (["apiserver-1"] if is_saturated else [])
 
 
 def test_the_remedy_is_one_that_the_cluster_accepts():

@@ -1,9 +1,6 @@
 """Nodes of an earlier start that the cluster no longer has."""
 
-import asyncio
 from unittest.mock import AsyncMock, Mock
-
-import pytest
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.coordination import LEASE
@@ -55,49 +52,42 @@ def test_a_restored_cluster_forgets_nodes_of_the_machine_that_it_came_from() -> 
     assert departed([node("node-2", "10.89.0.2", "old")], ClusterRecord(nodes=1), "new") == ["node-2"]
 
 
-def test_departed_node_is_deleted_with_its_pods() -> None:
-    async def scenario() -> None:
-        async with ControlPlane() as plane:
-            client = plane.client
-            for name, address in (("node-1", "10.89.0.1"), ("node-2", "10.89.0.2")):
-                await plane.add(node(name, address))
-                pod = {
-                    "apiVersion": "v1",
-                    "kind": "Pod",
-                    "metadata": {"name": f"on-{name}", "namespace": "default"},
-                    "spec": {
-                        "nodeName": name,
-                        "automountServiceAccountToken": False,
-                        "containers": [{"name": "main", "image": "app:1"}],
-                    },
-                }
-                await client.create(POD, pod)
-            await forget_departed(client, ClusterRecord(nodes=1), plane.clock, "m1")
-            assert [found["metadata"]["name"] for found in (await client.list(NODE)).items] == ["node-1"]
-            assert [found["metadata"]["name"] for found in (await client.list(POD)).items] == ["on-node-1"]
-
-    asyncio.run(scenario())
+async def test_departed_node_is_deleted_with_its_pods() -> None:
+    async with ControlPlane() as plane:
+        client = plane.client
+        for name, address in (("node-1", "10.89.0.1"), ("node-2", "10.89.0.2")):
+            await plane.add(node(name, address))
+            pod = {
+                "apiVersion": "v1",
+                "kind": "Pod",
+                "metadata": {"name": f"on-{name}", "namespace": "default"},
+                "spec": {
+                    "nodeName": name,
+                    "automountServiceAccountToken": False,
+                    "containers": [{"name": "main", "image": "app:1"}],
+                },
+            }
+            await client.create(POD, pod)
+        await forget_departed(client, ClusterRecord(nodes=1), plane.clock, "m1")
+        assert [found["metadata"]["name"] for found in (await client.list(NODE)).items] == ["node-1"]
+        assert [found["metadata"]["name"] for found in (await client.list(POD)).items] == ["on-node-1"]
 
 
-def test_lease_of_a_lost_server_is_removed() -> None:
+async def test_lease_of_a_lost_server_is_removed() -> None:
     def lease(name: str, address: str) -> dict[str, object]:
         metadata = {"name": name, "namespace": "kube-system", "annotations": {SERVER: address}}
         return {"metadata": {**metadata, "labels": {IDENTITY_LABEL: IDENTITY}}, "spec": {"holderIdentity": name}}
 
-    async def scenario() -> None:
-        async with ControlPlane() as plane:
-            for name, address in (("apiserver-a", "192.0.2.1:6443"), ("apiserver-b", "192.0.2.11:6443")):
-                await plane.client.create(LEASE, lease(name, address))
-            lost = {"metadata": {"name": "a", "annotations": {MACHINE_IP: "192.0.2.1"}}}
-            await forget_server(plane.client, lost)
-            left = (await plane.client.list(LEASE, "kube-system", label_selector=SELECTOR)).items
-            assert "apiserver-a" not in map(name_of, left)
-            assert "apiserver-b" in map(name_of, left)
-
-    asyncio.run(scenario())
+    async with ControlPlane() as plane:
+        for name, address in (("apiserver-a", "192.0.2.1:6443"), ("apiserver-b", "192.0.2.11:6443")):
+            await plane.client.create(LEASE, lease(name, address))
+        lost = {"metadata": {"name": "a", "annotations": {MACHINE_IP: "192.0.2.1"}}}
+        await forget_server(plane.client, lost)
+        left = (await plane.client.list(LEASE, "kube-system", label_selector=SELECTOR)).items
+        assert "apiserver-a" not in map(name_of, left)
+        assert "apiserver-b" in map(name_of, left)
 
 
-@pytest.mark.anyio
 async def test_departed_nodes_are_removed_after_an_outage_also_if_another_process_is_faster() -> None:
     pod = {"metadata": {"name": "web", "namespace": "a", "uid": "1"}}
     lists = [Disconnected(), Disconnected(), ObjectList([node("node-2", "10.89.0.2")], "1"), ObjectList([pod], "1")]

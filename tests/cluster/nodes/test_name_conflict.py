@@ -57,31 +57,26 @@ def test_clone_without_a_board_id_is_distinguished_by_its_address() -> None:
     assert name_conflict.is_elsewhere(original, "192.0.2.8")
 
 
-def test_node_does_not_start_while_a_live_machine_has_its_name() -> None:
-    async def main() -> None:
-        clock = VirtualClock()
-        async with ControlPlane(clock) as plane:
+async def test_node_does_not_start_while_a_live_machine_has_its_name() -> None:
+    clock = VirtualClock()
+    async with ControlPlane(clock) as plane:
 
-            async def started(*, renews: bool) -> None:
-                starting = asyncio.ensure_future(
-                    name_conflict.reject_namesake(plane.client, "web-2", "192.0.2.7", clock)
-                )
-                await clock.advance(10)
-                if renews:
-                    spec = {"renewTime": micro_timestamp(clock.now())}
-                    await plane.client.patch(LEASE, "web-2", {"spec": spec}, "kube-node-lease")
-                await clock.advance(10)
-                assert starting.done()
-                await starting
+        async def started(*, renews: bool) -> None:
+            starting = asyncio.ensure_future(name_conflict.reject_namesake(plane.client, "web-2", "192.0.2.7", clock))
+            await clock.advance(10)
+            if renews:
+                spec = {"renewTime": micro_timestamp(clock.now())}
+                await plane.client.patch(LEASE, "web-2", {"spec": spec}, "kube-node-lease")
+            await clock.advance(10)
+            assert starting.done()
+            await starting
 
-            await started(renews=False)
-            await plane.add(_node("other", "other"))
-            await plane.add(_lease(clock.now()))
-            with pytest.raises(CommandError, match="another machine has taken over the node web-2"):
-                await started(renews=True)
-            await started(renews=False)
-
-    asyncio.run(main())
+        await started(renews=False)
+        await plane.add(_node("other", "other"))
+        await plane.add(_lease(clock.now()))
+        with pytest.raises(CommandError, match="another machine has taken over the node web-2"):
+            await started(renews=True)
+        await started(renews=False)
 
 
 @pytest.mark.parametrize(("machine", "stays"), [("m", False), ("other", True)])
@@ -117,7 +112,7 @@ def test_leaving_server_removes_only_its_etcd_member() -> None:
     assert leaving_member((first, new), "web-2", "") is new
 
 
-def test_live_but_unhealthy_member_is_not_replaced() -> None:
+async def test_live_but_unhealthy_member_is_not_replaced() -> None:
     removed = list[Member]()
 
     class Cluster:
@@ -132,10 +127,10 @@ def test_live_but_unhealthy_member_is_not_replaced() -> None:
     cluster, member = Cluster(), _member("web-2", "192.0.2.8")
     cluster.status_of = MemberStatus("NOSPACE", size_bytes=8 << 30)
     with pytest.raises(CommandError, match=r"running at 192\.0\.2\.8"):
-        asyncio.run(_remove_dead(cast(EtcdCluster, cluster), member))
+        await _remove_dead(cast(EtcdCluster, cluster), member)
     assert not removed
     cluster.status_of = MemberStatus("does not answer")
-    asyncio.run(_remove_dead(cast(EtcdCluster, cluster), member))
+    await _remove_dead(cast(EtcdCluster, cluster), member)
     assert removed == [member]
 
 

@@ -26,41 +26,40 @@ def forwarder(directory: Path) -> Forwarder:
     )
 
 
-def test_a_taken_port_is_replaced_and_a_connection_outlives_updates(tmp_path: Path) -> None:
+async def test_a_taken_port_is_replaced_and_a_connection_outlives_updates(tmp_path: Path) -> None:
     async def count(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"%d" % len(await reader.read()))
         writer.close()
 
-    async def scenario() -> None:
-        async with await asyncio.start_server(count, "127.0.0.1", 0) as server:
-            port, forwards = server.sockets[0].getsockname()[1], forwarder(tmp_path)
-            wanted = Wanted("web", "TCP", "127.0.0.1", port, port, FALLBACK)
-            (forward,), _ = await forwards.replace("services", [wanted])
-            assert forward.host_port != port
-            assert SandboxLayout(tmp_path).forwards() == [forward]
-            reader, writer = await asyncio.open_connection("127.0.0.1", forward.host_port)
-            assert await forwards.replace("services", [wanted]) == ([forward], [])
-            writer.write(bytes(3_000_000))
-            writer.write_eof()
-            assert await reader.read() == b"3000000"
-            writer.close()
-            await forwards.replace("services", [])
-            assert SandboxLayout(tmp_path).forwards() == []
-
-    asyncio.run(scenario())
+    async with await asyncio.start_server(count, "127.0.0.1", 0) as server:
+        port, forwards = server.sockets[0].getsockname()[1], forwarder(tmp_path)
+        wanted = Wanted("web", "TCP", "127.0.0.1", port, port, FALLBACK)
+        (forward,), _ = await forwards.replace("services", [wanted])
+        assert forward.host_port != port
+        assert SandboxLayout(tmp_path).forwards() == [forward]
+        reader, writer = await asyncio.open_connection("127.0.0.1", forward.host_port)
+        assert await forwards.replace("services", [wanted]) == ([forward], [])
+        writer.write(bytes(3_000_000))
+        writer.write_eof()
+        assert await reader.read() == b"3000000"
+        writer.close()
+        await forwards.replace("services", [])
+        assert SandboxLayout(tmp_path).forwards() == []
 
 
-def test_a_fixed_port_that_is_taken_is_reported(tmp_path: Path) -> None:
+async def test_a_fixed_port_that_is_taken_is_reported(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         wanted = Wanted("API server", "TCP", "127.0.0.1", 0, taken.getsockname()[1], 0)
-        assert asyncio.run(forwarder(tmp_path).replace("cluster", [wanted])) == (
+        assert await forwarder(tmp_path).replace("cluster", [wanted]) == (
             [],
             [(wanted, "Address already in use")],
         )
 
 
-def test_a_datagram_gets_its_response(tmp_path: Path) -> None:
-    async def scenario(server: socket.socket, client: socket.socket) -> bytes:
+async def test_a_datagram_gets_its_response(tmp_path: Path) -> None:
+    kind = socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
+    with socket.socket(type=kind) as server, socket.socket(type=kind) as client:
+        server.bind(("127.0.0.1", 0))
         loop, forwards = asyncio.get_running_loop(), forwarder(tmp_path)
         wanted = Wanted("dns", "UDP", "127.0.0.1", server.getsockname()[1], 0, FALLBACK)
         (forward,), _ = await forwards.replace("services", [wanted])
@@ -69,12 +68,7 @@ def test_a_datagram_gets_its_response(tmp_path: Path) -> None:
         server.sendto(query.upper(), sender)
         response = await loop.sock_recv(client, 100)
         await forwards.replace("services", [])
-        return response
-
-    kind = socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
-    with socket.socket(type=kind) as server, socket.socket(type=kind) as client:
-        server.bind(("127.0.0.1", 0))
-        assert asyncio.run(scenario(server, client)) == b"PING"
+        assert response == b"PING"
 
 
 def test_a_load_balancer_never_takes_a_privileged_port_of_the_host() -> None:
@@ -107,7 +101,7 @@ def test_a_host_port_is_forwarded_while_its_pod_runs() -> None:
     assert wanted(phase="Pending") == wanted(phase="Failed", podIP="10.244.0.5") == []
 
 
-def test_ports_stay_the_same_whichever_forward_comes_first(tmp_path: Path) -> None:
+async def test_ports_stay_the_same_whichever_forward_comes_first(tmp_path: Path) -> None:
     async def ports(*names: str) -> dict[str, int]:
         forwards = forwarder(tmp_path)
         for name in names:
@@ -117,11 +111,11 @@ def test_ports_stay_the_same_whichever_forward_comes_first(tmp_path: Path) -> No
             await forwards.replace(name, [])
         return found
 
-    assert asyncio.run(ports("service", "pod")) == asyncio.run(ports("pod", "service"))
+    assert await ports("service", "pod") == await ports("pod", "service")
 
 
 @pytest.mark.parametrize("field", ["name", "protocol", "address", "port", "preferred", "host_address"])
-def test_after_any_change_a_forward_equals_a_new_one(tmp_path: Path, field: str) -> None:
+async def test_after_any_change_a_forward_equals_a_new_one(tmp_path: Path, field: str) -> None:
     async def forward_in_turn(directory: Path, *requests: Wanted):
         directory.mkdir()
         forwards = forwarder(directory)
@@ -132,11 +126,10 @@ def test_after_any_change_a_forward_equals_a_new_one(tmp_path: Path, field: str)
     first = Wanted("web", "TCP", "127.0.0.1", 8080, free_port(), 0)
     other = Wanted("other", "UDP", "127.0.0.2", 9090, free_port(), 0, "127.0.0.3")
     second = replace(first, **{field: getattr(other, field)})
-    fresh = asyncio.run(forward_in_turn(tmp_path / "fresh", second))
-    assert fresh[0] and asyncio.run(forward_in_turn(tmp_path / "running", first, second)) == fresh
+    fresh = await forward_in_turn(tmp_path / "fresh", second)
+    assert fresh[0] and await forward_in_turn(tmp_path / "running", first, second) == fresh
 
 
-@pytest.mark.anyio
 async def test_forwards_beyond_the_limit_fail_and_the_others_stay(tmp_path, monkeypatch) -> None:
     monkeypatch.setattr("kajitori.cluster.sandbox.forwarding.FORWARDS_MAX", 1)
     forwards, wanted = forwarder(tmp_path), [Wanted(name, "TCP", "127.0.0.1", 9, 0, FALLBACK) for name in "ab"]

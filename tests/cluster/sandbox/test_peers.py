@@ -1,6 +1,5 @@
 """Pods reach only those ports of the host's loopback that the user has opened to them."""
 
-import asyncio
 import json
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -22,7 +21,7 @@ FORWARDS = (
 
 @pytest.mark.parametrize("has_record", [True, False])
 @pytest.mark.parametrize("other_runs", [True, False])
-def test_only_host_ports_and_the_tcp_ports_of_running_clusters_are_relayed(
+async def test_only_host_ports_and_the_tcp_ports_of_running_clusters_are_relayed(
     tmp_path, monkeypatch, other_runs, has_record
 ):
     async def accept_clients(_listener, connect):
@@ -39,6 +38,6 @@ def test_only_host_ports_and_the_tcp_ports_of_running_clusters_are_relayed(
     if has_record:
         monkeypatch.setattr(peers, "require_record", lambda _: Mock(host_port=("5000",)))
     with ThreadPoolExecutor(1) as host:
-        asyncio.run(peers.serve_peers(Mock(), host, Layout(tmp_path / "own"), tmp_path))
+        await peers.serve_peers(Mock(), host, Layout(tmp_path / "own"), tmp_path)
     allowed = [("127.0.0.1", port) for port, is_open in ((5000, has_record), (8001, other_runs)) if is_open]
     assert [each.args[1:] for each in connected.call_args_list] == allowed

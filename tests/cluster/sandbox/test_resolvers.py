@@ -38,10 +38,15 @@ def bound(kind: socket.SocketKind) -> socket.socket:
 
 
 @pytest.mark.parametrize("kind", [socket.SOCK_DGRAM, socket.SOCK_STREAM])
-def test_invalid_and_stopped_resolvers_are_skipped(tmp_path: Path, kind: socket.SocketKind) -> None:
+async def test_invalid_and_stopped_resolvers_are_skipped(tmp_path: Path, kind: socket.SocketKind) -> None:
     (tmp_path / "host").write_text("nameserver no..address\nnameserver 127.0.0.55\nnameserver 127.0.0.1\n")
 
-    async def query() -> bytes:
+    with (
+        ThreadPoolExecutor(1) as host,
+        bound(kind) as server,
+        bound(socket.SOCK_STREAM) as streams,
+        bound(socket.SOCK_DGRAM) as datagrams,
+    ):
         loop = asyncio.get_running_loop()
         resolvers = Resolvers(host, tmp_path / "host", tmp_path / "own", server.getsockname()[1])
         resolvers.update()
@@ -55,15 +60,8 @@ def test_invalid_and_stopped_resolvers_are_skipped(tmp_path: Path, kind: socket.
             else:
                 text, sender = await loop.sock_recvfrom(server, 99)
                 server.sendto(text.upper(), sender)
-            return await loop.sock_recv(client, 99)
-
-    with (
-        ThreadPoolExecutor(1) as host,
-        bound(kind) as server,
-        bound(socket.SOCK_STREAM) as streams,
-        bound(socket.SOCK_DGRAM) as datagrams,
-    ):
-        assert asyncio.run(query()) == b"\0\5QUERY"
+            result = await loop.sock_recv(client, 99)
+        assert result == b"\0\5QUERY"
 
 
 @pytest.mark.parametrize(
@@ -85,7 +83,6 @@ def test_an_unchanged_file_is_not_written_again(tmp_path: Path) -> None:
     assert not (tmp_path / "own").exists()
 
 
-@pytest.mark.anyio
 async def test_the_hosts_file_is_checked_again_after_a_failure(monkeypatch) -> None:
     monkeypatch.setattr(module, "_CHECK_S", 0)
     resolvers = Resolvers(None)
@@ -94,7 +91,6 @@ async def test_the_hosts_file_is_checked_again_after_a_failure(monkeypatch) -> N
         await resolvers.run([])
 
 
-@pytest.mark.anyio
 async def test_a_message_is_put_together_from_pieces_and_the_next_one_is_left(monkeypatch) -> None:
     """RFC 7766, 8: a message may arrive in several segments."""
     waiting = bytearray(b"abcdefgh")
@@ -110,7 +106,6 @@ async def test_a_message_is_put_together_from_pieces_and_the_next_one_is_left(mo
         await module._receive(None, 4)
 
 
-@pytest.mark.anyio
 async def test_a_local_name_is_resolved_over_tcp_with_the_length_first(monkeypatch) -> None:
     monkeypatch.setattr(module, "respond_locally", {b"own": b"local"}.get)
     near, far = socket.socketpair()
@@ -123,7 +118,6 @@ async def test_a_local_name_is_resolved_over_tcp_with_the_length_first(monkeypat
         assert near.recv(99) == b"\0\5local"
 
 
-@pytest.mark.anyio
 async def test_a_silent_client_or_resolver_is_given_up(monkeypatch) -> None:
     monkeypatch.setattr(module, "_TIMEOUT_S", 0)
     resolvers = Resolvers(None)
@@ -136,7 +130,6 @@ async def test_a_silent_client_or_resolver_is_given_up(monkeypatch) -> None:
         await module._receive(far, 2)
 
 
-@pytest.mark.anyio
 async def test_a_relay_survives_a_failed_accept_and_closes_connections_beyond_its_limit(monkeypatch) -> None:
     monkeypatch.setattr(relay, "CONNECTIONS_MAX", 1)
     monkeypatch.setattr(relay, "_ACCEPT_PAUSE_S", 0)
@@ -149,7 +142,6 @@ async def test_a_relay_survives_a_failed_accept_and_closes_connections_beyond_it
     assert (first.close.called, second.close.called) == (False, True)
 
 
-@pytest.mark.anyio
 async def test_each_udp_client_keeps_one_socket_up_to_the_limit(monkeypatch) -> None:
     monkeypatch.setattr(relay, "CONNECTIONS_MAX", 2)
     loop, sockets = asyncio.get_running_loop(), [MagicMock(), MagicMock()]

@@ -1,7 +1,8 @@
 """When a supervisor renews certificates, in virtual time."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
@@ -41,61 +42,55 @@ class _Machine:
         return self.addresses
 
 
-def _run(scenario: Callable[[_Machine], Awaitable[None]]) -> list[float]:
-    async def main() -> list[float]:
-        machine = _Machine()
-        running = asyncio.ensure_future(machine.scheduler.run())
-        await machine.clock.advance(CHECK_INTERVAL_S)
-        await scenario(machine)
-        running.cancel()
-        return machine.renewals
-
-    return asyncio.run(main())
+@asynccontextmanager
+async def _running_machine() -> AsyncIterator[_Machine]:
+    machine = _Machine()
+    running = asyncio.ensure_future(machine.scheduler.run())
+    await machine.clock.advance(CHECK_INTERVAL_S)
+    yield machine
+    running.cancel()
 
 
-def test_it_renews_when_the_next_certificate_is_due() -> None:
-    async def scenario(machine: _Machine) -> None:
+async def test_it_renews_when_the_next_certificate_is_due() -> None:
+    async with _running_machine() as machine:
         machine.every_s = 600.0
         machine.scheduler.check_now()
         await machine.clock.advance(1200.0)
 
-    assert _run(scenario) == [60.0, 60.0, 660.0, 1260.0]
+    assert machine.renewals == [60.0, 60.0, 660.0, 1260.0]
 
 
-def test_it_renews_within_a_minute_after_the_machine_slept_and_after_its_clock_was_put_back() -> None:
-    async def scenario(machine: _Machine) -> None:
+async def test_it_renews_within_a_minute_after_the_machine_slept_and_after_its_clock_was_put_back() -> None:
+    async with _running_machine() as machine:
         for set_by_s in (99 * DAY_S, 200 * DAY_S, 0.0):
             machine.clock.set_by_s = set_by_s
             await machine.clock.advance(CHECK_INTERVAL_S)
 
-    assert _run(scenario) == [60.0, 200 * DAY_S + 180.0, 240.0]
+    assert machine.renewals == [60.0, 200 * DAY_S + 180.0, 240.0]
 
 
-def test_it_renews_for_a_new_address_but_not_for_one_that_comes_back() -> None:
-    async def scenario(machine: _Machine) -> None:
+async def test_it_renews_for_a_new_address_but_not_for_one_that_comes_back() -> None:
+    async with _running_machine() as machine:
         for addresses in (set(), {"192.0.2.7"}, {"198.51.100.7"}, {"198.51.100.7"}):
             machine.addresses = addresses
             await machine.clock.advance(CHECK_INTERVAL_S)
 
-    assert _run(scenario) == [60.0, 240.0]
+    assert machine.renewals == [60.0, 240.0]
 
 
-def test_a_renewal_does_not_outlive_the_supervisor(tmp_path, monkeypatch):
+async def test_a_renewal_does_not_outlive_the_supervisor(tmp_path, monkeypatch):
     noted = tmp_path / "pid"
     monkeypatch.setattr(
         renewal_schedule, "renewal_command", lambda _: ["sh", "-c", f"echo $$ > {noted}; exec sleep 99"]
     )
 
-    async def main():
-        clock = VirtualClock()
-        renewing = asyncio.create_task(renewal_schedule.renew_in_process(Layout(tmp_path), clock, None))
-        await asyncio.to_thread(eventually, lambda: noted.exists() and noted.read_text(), "its start")
-        await clock.settle()
-        renewing.cancel()
-        await clock.advance(renewal_schedule.FINISHED_WITHIN_S - 1)
-        assert not renewing.done()
-        await clock.advance(1)
-        await asyncio.wait([renewing])
-        assert not Path(f"/proc/{int(noted.read_text())}").exists()
-
-    asyncio.run(main())
+    clock = VirtualClock()
+    renewing = asyncio.create_task(renewal_schedule.renew_in_process(Layout(tmp_path), clock, None))
+    await asyncio.to_thread(eventually, lambda: noted.exists() and noted.read_text(), "its start")
+    await clock.settle()
+    renewing.cancel()
+    await clock.advance(renewal_schedule.FINISHED_WITHIN_S - 1)
+    assert not renewing.done()
+    await clock.advance(1)
+    await asyncio.wait([renewing])
+    assert not Path(f"/proc/{int(noted.read_text())}").exists()

@@ -80,21 +80,18 @@ class _Harness:
         return json.loads(self.layout.state(component).read_text())
 
 
-def test_it_reports_done_when_every_component_is_ready(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario() -> None:
-        harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
-        running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("done")
-        harness.supervisor.stop()
-        await asyncio.wait_for(running, 60)
-        for component in "ab":
-            with pytest.raises(ProcessLookupError):
-                os.kill(int(harness.state(component)["pid"]), 0)
-
-    asyncio.run(scenario())
+async def test_it_reports_done_when_every_component_is_ready(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("done")
+    harness.supervisor.stop()
+    await asyncio.wait_for(running, 60)
+    for component in "ab":
+        with pytest.raises(ProcessLookupError):
+            os.kill(int(harness.state(component)["pid"]), 0)
 
 
-def test_a_killed_component_is_started_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_killed_component_is_started_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The first run of `b` never becomes ready, the second does."""
     program = f"""
 import pathlib, signal
@@ -105,78 +102,68 @@ marker.touch()
 signal.pause()
 """
 
-    async def scenario() -> None:
-        harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": program})
-        running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("ready a")
-        await _exists(tmp_path / "ran")
-        first = harness.state("b")
-        os.kill(int(first["pid"]), signal.SIGKILL)
-        await harness.reports("ready b")
-        second = harness.state("b")
-        assert (first["restarts"], second["restarts"]) == (0, 1)
-        assert first["pid"] != second["pid"]
-        harness.supervisor.stop()
-        await asyncio.wait_for(running, 60)
-
-    asyncio.run(scenario())
+    harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": program})
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("ready a")
+    await _exists(tmp_path / "ran")
+    first = harness.state("b")
+    os.kill(int(first["pid"]), signal.SIGKILL)
+    await harness.reports("ready b")
+    second = harness.state("b")
+    assert (first["restarts"], second["restarts"]) == (0, 1)
+    assert first["pid"] != second["pid"]
+    harness.supervisor.stop()
+    await asyncio.wait_for(running, 60)
 
 
-def test_component_with_new_certificates_is_restarted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario() -> None:
-        harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
-        monkeypatch.setattr(renewal_schedule, "renewal_command", lambda layout: [sys.executable, "-c", RENEWS_B])
-        monkeypatch.setattr(supervise, "BETWEEN_COMPONENTS_S", 0.0)
-        running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("done")
-        before = {component: harness.state(component) for component in "ab"}
-        harness.supervisor.certificates.check_now()
-        while harness.state("b")["restarts"] == 0:
-            await asyncio.sleep(0.01)
-        assert harness.state("a") == before["a"]
-        harness.supervisor.stop()
-        await asyncio.wait_for(running, 60)
-
-    asyncio.run(scenario())
+async def test_component_with_new_certificates_is_restarted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
+    monkeypatch.setattr(renewal_schedule, "renewal_command", lambda layout: [sys.executable, "-c", RENEWS_B])
+    monkeypatch.setattr(supervise, "BETWEEN_COMPONENTS_S", 0.0)
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("done")
+    before = {component: harness.state(component) for component in "ab"}
+    harness.supervisor.certificates.check_now()
+    while harness.state("b")["restarts"] == 0:
+        await asyncio.sleep(0.01)
+    assert harness.state("a") == before["a"]
+    harness.supervisor.stop()
+    await asyncio.wait_for(running, 60)
 
 
-def test_adding_and_removing_components_leaves_others_running(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario() -> None:
-        harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
-        running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("done")
-        before = {component: int(harness.state(component)["pid"]) for component in "ab"}
-        harness.programs = {"a": READY, "c": READY}
-        harness.supervisor.follow(ClusterRecord())
-        await _exists(harness.layout.state("c"))
-        await _until(lambda: harness.supervisor.components == ("a", "c"))
-        assert not Path(f"/proc/{before['b']}").exists()
-        assert not harness.layout.state("b").exists()
-        harness.programs = {"a": READY, "b": READY}
-        harness.supervisor.follow(ClusterRecord())
-        await _exists(harness.layout.state("b"))
-        await _until(lambda: harness.supervisor.components == ("a", "b"))
-        assert int(harness.state("a")["pid"]) == before["a"]
-        harness.supervisor.stop()
-        await asyncio.wait_for(running, 60)
-
-    asyncio.run(scenario())
-
-
-def _run(harness: _Harness) -> None:
-    async def scenario() -> None:
-        await asyncio.wait_for(harness.supervisor.run(), 60)
-
-    asyncio.run(scenario())
+async def test_adding_and_removing_components_leaves_others_running(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("done")
+    before = {component: int(harness.state(component)["pid"]) for component in "ab"}
+    harness.programs = {"a": READY, "c": READY}
+    harness.supervisor.follow(ClusterRecord())
+    await _exists(harness.layout.state("c"))
+    await _until(lambda: harness.supervisor.components == ("a", "c"))
+    assert not Path(f"/proc/{before['b']}").exists()
+    assert not harness.layout.state("b").exists()
+    harness.programs = {"a": READY, "b": READY}
+    harness.supervisor.follow(ClusterRecord())
+    await _exists(harness.layout.state("b"))
+    await _until(lambda: harness.supervisor.components == ("a", "b"))
+    assert int(harness.state("a")["pid"]) == before["a"]
+    harness.supervisor.stop()
+    await asyncio.wait_for(running, 60)
 
 
-def test_crash_looping_component_fails_the_start_with_its_reason(
+async def _run(harness: _Harness) -> None:
+    await asyncio.wait_for(harness.supervisor.run(), 60)
+
+
+async def test_crash_looping_component_fails_the_start_with_its_reason(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The reason is the last line that the component printed, without the ruler that ends a group's traceback."""
     failing = r"import sys; sys.exit('Traceback\n  | ValueError: no such thing\n  +-----')"
     harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": failing})
-    _run(harness)
+    await _run(harness)
     reports = os.read(harness.reader, 4096).decode()
     assert reports.count("b exited before it was ready and is being restarted: ValueError: no such thing") == 1
     log = harness.layout.log("b")
@@ -188,29 +175,25 @@ def test_crash_looping_component_fails_the_start_with_its_reason(
 
 
 @pytest.mark.parametrize(("number", "name"), [(signal.SIGABRT, "SIGABRT"), (40, "signal 40")])
-def test_killed_component_without_output_is_described_by_its_signal(
+async def test_killed_component_without_output_is_described_by_its_signal(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int, name: str
 ) -> None:
     harness = _Harness(tmp_path, monkeypatch, {"a": f"import os; os.kill(os.getpid(), {number:d})"})
-    _run(harness)
+    await _run(harness)
     assert f"killed by {name}" in harness.supervisor.failure
 
 
-def test_failure_to_write_the_state_stops_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_failure_to_write_the_state_stops_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The cause may be a full disk; here a file is in the folder's place. The state is saved once that is repaired."""
-
-    async def scenario() -> None:
-        monkeypatch.setattr("kajitori.cluster.host.processes.SAVE_AGAIN_S", 0.01)
-        harness = _Harness(tmp_path, monkeypatch, {"a": READY})
-        harness.layout.state("a").parent.write_text("")
-        running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("done")
-        harness.layout.state("a").parent.unlink()
-        await _exists(harness.layout.state("a"))
-        harness.supervisor.stop()
-        await asyncio.wait_for(running, 60)
-
-    asyncio.run(scenario())
+    monkeypatch.setattr("kajitori.cluster.host.processes.SAVE_AGAIN_S", 0.01)
+    harness = _Harness(tmp_path, monkeypatch, {"a": READY})
+    harness.layout.state("a").parent.write_text("")
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("done")
+    harness.layout.state("a").parent.unlink()
+    await _exists(harness.layout.state("a"))
+    harness.supervisor.stop()
+    await asyncio.wait_for(running, 60)
 
 
 async def _exists(path: Path) -> None:
@@ -224,7 +207,7 @@ async def _until(holds: Callable[[], bool]) -> None:
             await asyncio.sleep(0.01)
 
 
-def test_existing_cluster_keeps_starting_after_the_readiness_timeout(
+async def test_existing_cluster_keeps_starting_after_the_readiness_timeout(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     programs = {"b": "import signal; signal.pause()"}
@@ -232,32 +215,28 @@ def test_existing_cluster_keeps_starting_after_the_readiness_timeout(
     harness.layout.log("b").parent.mkdir()
     harness.layout.log("b").write_text("W kubelet: image pause:1 is missing\n")
 
-    async def scenario() -> None:
-        running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("image pause:1 is missing; startup continues in the background")
-        os.kill(int(harness.state("b")["pid"]), 0)
-        harness.supervisor.stop()
-        await running
-
-    asyncio.run(scenario())
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("image pause:1 is missing; startup continues in the background")
+    os.kill(int(harness.state("b")["pid"]), 0)
+    harness.supervisor.stop()
+    await running
     assert not harness.supervisor.failure
 
 
-def test_a_component_that_returns_waits_for_its_old_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario() -> None:
-        harness = _Harness(tmp_path, monkeypatch, {"a": READY})
-        running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("done")
-        old, overlaps = Path(f"/proc/{harness.state('a')['pid']}"), []
-        monkeypatch.setattr(supervise, "command_of", lambda *_: overlaps.append(old.exists()) or ["sleep", "60"])
-        for harness.programs in ({}, {"a": READY}):
-            harness.supervisor.follow(ClusterRecord())
-        await _until(lambda: bool(overlaps))
-        harness.supervisor.stop()
-        await asyncio.wait_for(running, 60)
-        assert overlaps == [False]
-
-    asyncio.run(scenario())
+async def test_a_component_that_returns_waits_for_its_old_process(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    harness = _Harness(tmp_path, monkeypatch, {"a": READY})
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("done")
+    old, overlaps = Path(f"/proc/{harness.state('a')['pid']}"), []
+    monkeypatch.setattr(supervise, "command_of", lambda *_: overlaps.append(old.exists()) or ["sleep", "60"])
+    for harness.programs in ({}, {"a": READY}):
+        harness.supervisor.follow(ClusterRecord())
+    await _until(lambda: bool(overlaps))
+    harness.supervisor.stop()
+    await asyncio.wait_for(running, 60)
+    assert overlaps == [False]
 
 
 def test_only_the_first_start_of_a_component_is_its_fork(tmp_path, monkeypatch) -> None:
