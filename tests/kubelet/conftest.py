@@ -1,4 +1,4 @@
-"""A node with a fake runtime, for tests that are marked `anyio`, and the invariants of every status."""
+"""A node with a fake runtime, and the invariants of every status."""
 
 import pytest
 

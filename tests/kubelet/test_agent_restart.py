@@ -5,8 +5,7 @@ import pytest
 from kajitori.api.kinds.core import CONFIG_MAP, POD, SECRET
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.volumes import empty_dir
-from kajitori.testing.node import pod_object
-from tests.support.kubelet.scenarios import scenario
+from kajitori.testing.node import fake_node, pod_object
 
 FIELDS = {
     "items": [
@@ -45,8 +44,9 @@ async def observe(node):
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_a_restart_of_the_agent_changes_no_status_file_or_container(monkeypatch, change):
-    async def steps(node):
+async def test_a_restart_of_the_agent_changes_no_status_file_or_container(monkeypatch, change):
+    monkeypatch.setattr(empty_dir, "mount_tmpfs", lambda path, *_, **__: path.mkdir(parents=True, exist_ok=True))
+    async with fake_node() as node:
         metadata = {"name": "web", "namespace": "default"}
         await node.client.create(CONFIG_MAP, {"metadata": metadata, "data": {"mode": "old"}})
         await node.client.create(SECRET, {"metadata": metadata, "data": {"password": "b2xk"}})
@@ -61,6 +61,3 @@ def test_a_restart_of_the_agent_changes_no_status_file_or_container(monkeypatch,
         await node.stop()
         await node.start()
         assert await observe(node) == after
-
-    monkeypatch.setattr(empty_dir, "mount_tmpfs", lambda path, *_, **__: path.mkdir(parents=True, exist_ok=True))
-    scenario(steps)

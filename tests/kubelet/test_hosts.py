@@ -1,6 +1,5 @@
 """The node on hosts with containerd 2, cgroup v2 and logind. `./run vm` checks the same against the real programs."""
 
-import asyncio
 import hashlib
 import tomllib
 from pathlib import Path
@@ -54,7 +53,7 @@ def test_a_purge_removes_the_shim_sockets_of_its_own_tasks_only(tmp_path: Path) 
 
 
 @pytest.mark.parametrize(("allowed_s", "reloads"), [(5, True), (600, False)])
-def test_the_delay_of_logind_is_raised_but_never_lowered(
+async def test_the_delay_of_logind_is_raised_but_never_lowered(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, allowed_s: int, reloads: bool
 ) -> None:
     settings = tmp_path / "logind.conf.d" / SETTINGS.name
@@ -68,14 +67,11 @@ def test_the_delay_of_logind_is_raised_but_never_lowered(
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
 
-    async def scenario() -> None:
-        logind = Logind(settings=settings)
-        await logind.delay(60)
-        assert settings.exists() is reloads
-        await logind.release()
-        await logind.remove_settings()
-
-    asyncio.run(scenario())
+    logind = Logind(settings=settings)
+    await logind.delay(60)
+    assert settings.exists() is reloads
+    await logind.release()
+    await logind.remove_settings()
     assert (tmp_path / "released").exists(), "the lock ends when its input closes, as it does when the agent dies"
     assert not settings.parent.exists()
     assert SETTINGS.name > "unattended-upgrades-logind-maxdelay.conf"

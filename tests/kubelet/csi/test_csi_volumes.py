@@ -2,8 +2,6 @@
 
 import asyncio
 import contextlib
-import functools
-import inspect
 import json
 import os
 
@@ -22,7 +20,7 @@ from kajitori.kubelet.plugins.interface import PluginRejected
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.volumes import problems
 from kajitori.testing.csi import DATA, DRIVER, TIMEOUT, Fault, MockDriver, attach_all, bound_claim, using
-from kajitori.testing.node import NODE_NAME, fake_node, pod_object
+from kajitori.testing.node import NODE_NAME, pod_object
 from tests.support.controllers.permissions import Judged
 from tools.chaos.csi_run import run_csi
 
@@ -56,30 +54,18 @@ class Setup:
         self.driver.fault = lambda name, request: fault if name == method else None
 
 
-def scenario(test):
-    """Runs a coroutine function whose first parameter is a `Setup`."""
-
-    async def run(**parameters):
-        async with fake_node() as node:
-            manager = ControllerManager(Judged(node.client), node.clock, [AttachDetachController])
-            task, setup = asyncio.create_task(manager.run()), Setup(node)
-            try:
-                await test(setup, **parameters)
-                assert setup.driver.violations == []
-            finally:
-                task.cancel()
-                with contextlib.suppress(asyncio.CancelledError):
-                    await task
-
-    @functools.wraps(test)
-    def wrapper(**parameters):
-        asyncio.run(run(**parameters))
-
-    wrapper.__signature__ = inspect.Signature(list(inspect.signature(test).parameters.values())[1:])
-    return wrapper
+@pytest.fixture
+async def s(node):
+    """A `Setup` whose driver must see no violation of the CSI specification."""
+    manager = ControllerManager(Judged(node.client), node.clock, [AttachDetachController])
+    task, setup = asyncio.create_task(manager.run()), Setup(node)
+    yield setup
+    task.cancel()
+    with contextlib.suppress(asyncio.CancelledError):
+        await task
+    assert setup.driver.violations == []
 
 
-@scenario
 async def test_a_driver_is_listed_while_it_is_registered(s):
     s.driver.info = {
         "node_id": "n1",
@@ -100,7 +86,6 @@ async def test_a_driver_is_listed_while_it_is_registered(s):
         await s.driver.register()
 
 
-@scenario
 async def test_a_driver_without_an_update_period_is_asked_for_its_limit_only_when_it_registers(s):
     s.driver.info["max_volumes_per_node"] = 3
     await s.install()
@@ -111,7 +96,6 @@ async def test_a_driver_without_an_update_period_is_asked_for_its_limit_only_whe
     assert (await s.client.get(CSI_NODE, NODE_NAME))["spec"]["drivers"][0]["allocatable"] == {"count": 3}
 
 
-@scenario
 async def test_a_volume_is_attached_staged_once_published_for_each_pod_and_released_in_reverse(s):
     await s.install(attachRequired=True)
     await bound_claim(s.client, "data", {"fsType": "ext4"}, mountOptions=["noatime"])
@@ -135,7 +119,6 @@ async def test_a_volume_is_attached_staged_once_published_for_each_pod_and_relea
 
 
 @pytest.mark.parametrize(("code", "last"), [("InvalidArgument", "Stage"), ("Aborted", "Unstage")])
-@scenario
 async def test_only_an_uncertain_stage_is_undone(s, code, last):
     await s.install()
     await bound_claim(s.client, "data")
@@ -147,7 +130,6 @@ async def test_only_an_uncertain_stage_is_undone(s, code, last):
     assert s.driver.methods()[-1] == last
 
 
-@scenario
 async def test_a_failed_unstage_does_not_hold_the_pod_and_the_next_pod_stages_again(s):
     await s.install()
     await bound_claim(s.client, "data")
@@ -159,7 +141,6 @@ async def test_a_failed_unstage_does_not_hold_the_pod_and_the_next_pod_stages_ag
     assert s.driver.methods()[-2:] == ["Stage", "Publish"]
 
 
-@scenario
 async def test_a_pod_and_its_data_stay_until_the_driver_has_unpublished(s):
     await s.install()
     await bound_claim(s.client, "data")
@@ -173,7 +154,6 @@ async def test_a_pod_and_its_data_stay_until_the_driver_has_unpublished(s):
     assert await s.events("FailedUnMount")
 
 
-@scenario
 async def test_the_next_kubelet_releases_the_volumes_of_a_pod_that_never_started(s):
     await s.install()
     await bound_claim(s.client, "data")
@@ -187,7 +167,6 @@ async def test_the_next_kubelet_releases_the_volumes_of_a_pod_that_never_started
     assert (s.driver.staged, s.driver.published) == ({}, {})
 
 
-@scenario
 async def test_an_inline_volume_gets_pod_info_secrets_and_tokens_and_is_republished(s, monkeypatch):
     async def token(_self, _pod, audience, lifetime_s):
         return Token(f"for {audience}", s.node.clock.now() + lifetime_s, s.node.clock.now())
@@ -207,7 +186,6 @@ async def test_an_inline_volume_gets_pod_info_secrets_and_tokens_and_is_republis
     assert request.secrets == {"user": "me"}
 
 
-@scenario
 async def test_a_driver_must_declare_inline_volumes(s):
     await s.install()
     assert await s.run(volumes=[{"name": "data", "csi": {"driver": DRIVER}}]) == "Pending"
@@ -218,7 +196,6 @@ async def test_a_driver_must_declare_inline_volumes(s):
     ("mode", "counts_writers", "number"),
     [("ReadWriteOncePod", True, 6), ("ReadWriteOnce", True, 7), ("ReadWriteOncePod", False, 1)],
 )
-@scenario
 async def test_staging_and_publishing_get_the_volumes_attributes_and_access_mode(s, mode, counts_writers, number):
     """In the CSI specification, 1 is SINGLE_NODE_WRITER, 6 SINGLE_NODE_SINGLE_WRITER and 7 SINGLE_NODE_MULTI_WRITER."""
     s.driver.capabilities |= {Capability.SINGLE_NODE_MULTI_WRITER} if counts_writers else set()
@@ -229,7 +206,6 @@ async def test_staging_and_publishing_get_the_volumes_attributes_and_access_mode
         assert (request.volume_context["share"], request.volume_capability.access_mode.mode) == ("/a", number)
 
 
-@scenario
 async def test_a_block_volume_has_upstreams_paths(s):
     await s.install()
     await bound_claim(s.client, "data", volumeMode="Block")
@@ -252,7 +228,6 @@ async def test_a_block_volume_has_upstreams_paths(s):
         ("ReadWriteOnceWithFSType", "", False, 0),
     ],
 )
-@scenario
 async def test_fs_group_follows_the_policy(s, policy, fs_type, delegates, group):
     s.driver.capabilities |= {Capability.MOUNT_GROUP} if delegates else set()
     await s.install(fsGroupPolicy=policy)
@@ -262,7 +237,6 @@ async def test_fs_group_follows_the_policy(s, policy, fs_type, delegates, group)
     assert s.driver.last("Stage").volume_capability.mount.volume_mount_group == ("4242" if delegates else "")
 
 
-@scenario
 async def test_read_write_once_pod_admits_one_pod(s):
     await s.install()
     await bound_claim(s.client, "data", accessModes=["ReadWriteOncePod"])
@@ -281,7 +255,6 @@ async def test_read_write_once_pod_admits_one_pod(s):
         (Fault("Internal"), "1Gi", {"storage": "NodeResizeInProgress"}),
     ],
 )
-@scenario
 async def test_the_node_expands_a_volume_when_the_resizer_is_done(s, fault, size, stages):
     async def resizer(stage, wanted="2Gi"):
         spec = {"resources": {"requests": {"storage": wanted}}}
@@ -311,7 +284,6 @@ async def test_the_node_expands_a_volume_when_the_resizer_is_done(s, fault, size
         assert (status["capacity"]["storage"], status.get("conditions")) == ("1536Mi", None), "a smaller size recovers"
 
 
-@scenario
 async def test_statistics_come_from_the_driver(s):
     await s.install()
     await bound_claim(s.client, "data")
@@ -321,7 +293,6 @@ async def test_statistics_come_from_the_driver(s):
     assert (found["pvcRef"]["name"], found["usedBytes"], found["capacityBytes"]) == ("data", 30, 100)
 
 
-@scenario
 async def test_a_pod_fails_when_the_node_has_reached_its_attachment_limit(s):
     await s.install(attachRequired=True, nodeAllocatableUpdatePeriodSeconds=10)
     await bound_claim(s.client, "data")
@@ -337,8 +308,8 @@ async def test_a_pod_fails_when_the_node_has_reached_its_attachment_limit(s):
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_a_chaos_run_breaks_no_invariant(seed):
-    assert asyncio.run(run_csi(seed, 25)).broken == []
+async def test_a_chaos_run_breaks_no_invariant(seed):
+    assert (await run_csi(seed, 25)).broken == []
 
 
 async def start_with_volume(s, **driver):
@@ -360,7 +331,6 @@ def mounted_volume(s):
         (10, {"message": "broken", "errorCode": 13}, "broken"),
     ],
 )
-@scenario
 async def test_a_pod_keeps_waiting_unless_a_driver_with_a_changing_limit_is_exhausted(s, period_s, error, reason):
     """KEP-4876: only ResourceExhausted, gRPC's code 8, from a driver with an update period fails the pod."""
     await start_with_volume(s, attachRequired=True, nodeAllocatableUpdatePeriodSeconds=period_s)
@@ -371,7 +341,6 @@ async def test_a_pod_keeps_waiting_unless_a_driver_with_a_changing_limit_is_exha
     assert (await s.events("FailedMount"))[-1].endswith(f"is not attached for volume attachment {name}: {reason}")
 
 
-@scenario
 async def test_a_republished_volume_keeps_its_publish_context(s):
     await start_with_volume(s, attachRequired=True, requiresRepublish=True)
     await attach_all(s.client)
@@ -393,7 +362,6 @@ async def test_a_republished_volume_keeps_its_publish_context(s):
         ("FailedPrecondition", problems.ExpansionWhileInUse),
     ],
 )
-@scenario
 async def test_only_a_final_error_rejects_an_expansion(s, code, expected):
     """The CSI specification's table of NodeExpandVolume errors; after Unavailable, the call may still be running."""
     await start_with_volume(s)
@@ -404,7 +372,6 @@ async def test_only_a_final_error_rejects_an_expansion(s, code, expected):
     assert raised.type is expected
 
 
-@scenario
 async def test_a_volume_without_a_driver_or_a_mount_is_neither_measured_nor_expanded(s):
     await start_with_volume(s)
     volume = mounted_volume(s)
@@ -419,7 +386,6 @@ async def test_a_volume_without_a_driver_or_a_mount_is_neither_measured_nor_expa
     assert "Expand" not in s.driver.methods()
 
 
-@scenario
 async def test_a_mount_without_a_checkpoint_keeps_its_pod_and_its_data(s):
     await start_with_volume(s)
     unknown = mounted_volume(s).path.parents[1] / "unknown/mount"
@@ -432,7 +398,6 @@ async def test_a_mount_without_a_checkpoint_keeps_its_pod_and_its_data(s):
 
 
 @pytest.mark.parametrize("method", ["Stage", "Publish"])
-@scenario
 async def test_a_volume_is_still_released_after_a_final_error_in_its_second_set_up(s, method):
     await s.install()
     await bound_claim(s.client, "data")

@@ -1,6 +1,5 @@
 """The static CPU manager policy, on two sockets with two cores of two threads each."""
 
-import asyncio
 from dataclasses import replace
 
 import pytest
@@ -32,29 +31,24 @@ class Static(FakeNode):
         )
 
 
-def test_exclusive_cpus_leave_the_shared_pool_until_their_pod_ends(monkeypatch):
+async def test_exclusive_cpus_leave_the_shared_pool_until_their_pod_ends(monkeypatch):
     monkeypatch.setattr(manager, "read_topology", lambda: TOPOLOGY)
 
-    async def scenario():
-        async with fake_node(Static) as node:
-            for name, cpu in (("shared", "1500m"), ("pinned", 2)):
-                await node.create(pod_object(name, containers=[container(name, cpu=cpu, memory="8Mi")]))
-            pinned, shared = (config_of(node, name).resources for name in ("pinned", "shared"))
-            assert (pinned.cpuset, pinned.cpu_quota) == ("1,5", 0)
-            assert (shared.cpuset, shared.cpu_quota) == ("0,2-4,6-7", 150_000)
-            await node.stop()
-            await node.start()
-            await node.create(pod_object("next", containers=[container("next", cpu=2, memory="8Mi")]))
-            assert config_of(node, "next").resources.cpuset == "2,6"
-            more = {"name": "pinned", "resources": {"limits": {"cpu": "3"}, "requests": {"cpu": "3"}}}
-            patch = {"spec": {"containers": [more]}}
-            await node.client.patch(
-                POD, "pinned", patch, "default", patch_type=PatchType.STRATEGIC, subresource="resize"
-            )
-            await node.settle()
-            assert condition_of(await node.pod("pinned"), "PodResizePending")["reason"] == "Infeasible"
-            await node.client.delete(POD, "pinned", "default")
-            await node.advance(3)
-            assert config_of(node, "shared").resources.cpuset == "0-1,3-5,7"
-
-    asyncio.run(scenario())
+    async with fake_node(Static) as node:
+        for name, cpu in (("shared", "1500m"), ("pinned", 2)):
+            await node.create(pod_object(name, containers=[container(name, cpu=cpu, memory="8Mi")]))
+        pinned, shared = (config_of(node, name).resources for name in ("pinned", "shared"))
+        assert (pinned.cpuset, pinned.cpu_quota) == ("1,5", 0)
+        assert (shared.cpuset, shared.cpu_quota) == ("0,2-4,6-7", 150_000)
+        await node.stop()
+        await node.start()
+        await node.create(pod_object("next", containers=[container("next", cpu=2, memory="8Mi")]))
+        assert config_of(node, "next").resources.cpuset == "2,6"
+        more = {"name": "pinned", "resources": {"limits": {"cpu": "3"}, "requests": {"cpu": "3"}}}
+        patch = {"spec": {"containers": [more]}}
+        await node.client.patch(POD, "pinned", patch, "default", patch_type=PatchType.STRATEGIC, subresource="resize")
+        await node.settle()
+        assert condition_of(await node.pod("pinned"), "PodResizePending")["reason"] == "Infeasible"
+        await node.client.delete(POD, "pinned", "default")
+        await node.advance(3)
+        assert config_of(node, "shared").resources.cpuset == "0-1,3-5,7"

@@ -1,7 +1,5 @@
 """Extended resources on a node with a device plugin."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.kinds.core import NODE, POD
@@ -11,12 +9,9 @@ from kajitori.testing.node import NODE_NAME, fake_node, pod_object
 from tests.support.kubelet.device_drivers import GPU, DevicePlugin, config_of, container
 
 
-def scenario(scenario):
-    async def main():
-        async with fake_node() as node:
-            await scenario(node, await DevicePlugin("a", "b", "c").register(node))
-
-    return lambda: asyncio.run(main())
+@pytest.fixture
+async def plugin(node):
+    return await DevicePlugin("a", "b", "c").register(node)
 
 
 async def offered(node):
@@ -32,7 +27,6 @@ def gpus_of(node, name):
     return dict(config_of(node, name).env)["GPUS"]
 
 
-@scenario
 async def test_containers_get_the_preferred_free_devices_and_return_them(node, plugin):
     await run_pod(node, "one", 2)
     await run_pod(node, "two", 1)
@@ -45,14 +39,12 @@ async def test_containers_get_the_preferred_free_devices_and_return_them(node, p
     assert gpus_of(node, "three") == "c"
 
 
-@scenario
 async def test_the_devices_of_an_init_container_are_reused_but_not_those_of_a_sidecar(node, plugin):
     inits = [container("init", gpus=2), container("sidecar", gpus=1) | {"restartPolicy": "Always"}]
     await run_pod(node, "web", 2, initContainers=inits)
     assert plugin.calls[:3] == [("allocate", "b", "c"), ("allocate", "b"), ("allocate", "a", "c")]
 
 
-@scenario
 async def test_unhealthy_devices_are_not_allocatable_and_a_lost_plugin_expires(node, plugin):
     await run_pod(node, "web", 1)
     plugin.report("a", "b", unhealthy=["c"])
@@ -70,8 +62,8 @@ async def test_unhealthy_devices_are_not_allocatable_and_a_lost_plugin_expires(n
     assert await offered(node) == ("0", "0")
 
 
-@scenario
-async def test_assignments_survive_a_restart_of_the_agent(node, _plugin):
+@pytest.mark.usefixtures("plugin")
+async def test_assignments_survive_a_restart_of_the_agent(node):
     await run_pod(node, "old", 1)
     await node.stop()
     await node.start()
@@ -84,8 +76,7 @@ async def test_assignments_survive_a_restart_of_the_agent(node, _plugin):
     assert ("allocate", "c") not in plugin.calls
 
 
-@scenario
-async def test_an_unreadable_checkpoint_stops_only_new_allocations(node, _plugin):
+async def test_an_unreadable_checkpoint_stops_only_new_allocations(node, plugin):
     await node.stop()
     (node.config.root_dir / "plugin-allocations.json").write_text("{")
     await node.start()
@@ -96,7 +87,6 @@ async def test_an_unreadable_checkpoint_stops_only_new_allocations(node, _plugin
     assert (node.config.root_dir / "plugin-allocations.json").read_text() == "{"
 
 
-@scenario
 async def test_a_pod_waits_for_a_plugin_that_hangs_and_fails_when_it_is_rejected(node, plugin):
     plugin.failures["Allocate"] = CallFailed("DeadlineExceeded", "timeout")
     await run_pod(node, "web", 1)
@@ -109,24 +99,22 @@ async def test_a_pod_waits_for_a_plugin_that_hangs_and_fails_when_it_is_rejected
 
 @pytest.mark.parametrize("restarts_agent", [False, True])
 @pytest.mark.parametrize(("needs_pre_start", "away_s", "restarts"), [(False, 1, 1), (True, 1, 0), (False, 301, 0)])
-def test_a_container_restarts_without_its_plugin_unless_it_needs_it(needs_pre_start, away_s, restarts, restarts_agent):
-    async def main():
-        async with fake_node() as node:
-            plugin = await DevicePlugin("a", needs_pre_start=needs_pre_start).register(node)
-            await run_pod(node, "web", 1)
-            plugin.die()
-            if restarts_agent:
-                await node.stop()
-                await node.start()
-            await node.advance(away_s)
-            node.runtime.exit(node.runtime.running("web").id, 1)
-            await node.advance(15)
-            assert (await node.container())["restartCount"] == restarts
+async def test_a_container_restarts_without_its_plugin_unless_it_needs_it(
+    needs_pre_start, away_s, restarts, restarts_agent
+):
+    async with fake_node() as node:
+        plugin = await DevicePlugin("a", needs_pre_start=needs_pre_start).register(node)
+        await run_pod(node, "web", 1)
+        plugin.die()
+        if restarts_agent:
+            await node.stop()
+            await node.start()
+        await node.advance(away_s)
+        node.runtime.exit(node.runtime.running("web").id, 1)
+        await node.advance(15)
+        assert (await node.container())["restartCount"] == restarts
 
-    asyncio.run(main())
 
-
-@scenario
 async def test_a_slow_allocation_is_awaited_except_by_a_deleted_pod(node, plugin):
     plugin.durations_s["Allocate"] = 100
     await run_pod(node, "gone", 1)

@@ -1,6 +1,5 @@
 """Claims on a node with a DRA driver."""
 
-import asyncio
 import json
 from dataclasses import replace
 from unittest.mock import Mock
@@ -47,15 +46,17 @@ class WithCdi(FakeNode):
         await self.advance(3)
 
 
-def scenario(scenario):
-    async def main():
-        async with fake_node(WithCdi) as node:
-            await scenario(node, await DraDriver().register(node))
-
-    return lambda: asyncio.run(main())
+@pytest.fixture
+async def node():
+    async with fake_node(WithCdi) as started:
+        yield started
 
 
-@scenario
+@pytest.fixture
+async def driver(node):
+    return await DraDriver().register(node)
+
+
 async def test_a_shared_claim_is_prepared_for_the_first_pod_and_unprepared_after_the_last(node, driver):
     await node.run_pods("one", "two")
     assert dict(config_of(node, "two").env)["GPU"] == "x"
@@ -66,7 +67,6 @@ async def test_a_shared_claim_is_prepared_for_the_first_pod_and_unprepared_after
     assert driver.calls == [("prepare", "c"), ("unprepare", "c")]
 
 
-@scenario
 async def test_a_pod_is_not_finished_until_its_claim_is_unprepared(node, driver):
     await node.run_pods("web", restartPolicy="Never")
     driver.failures["NodeUnprepareResources"] = CallFailed("Internal", "busy")
@@ -80,7 +80,6 @@ async def test_a_pod_is_not_finished_until_its_claim_is_unprepared(node, driver)
     assert (await node.pod())["status"]["phase"] == "Succeeded"
 
 
-@scenario
 async def test_the_claim_of_a_pod_that_was_deleted_while_no_agent_ran_is_unprepared(node, driver):
     await node.run_pods("web")
     await node.stop()
@@ -94,7 +93,6 @@ async def test_the_claim_of_a_pod_that_was_deleted_while_no_agent_ran_is_unprepa
     assert driver.calls == [("prepare", "c"), ("unprepare", "c")]
 
 
-@scenario
 async def test_a_new_claim_waits_until_the_old_one_of_its_name_is_unprepared(node, driver):
     await node.run_pods("old")
     uid = (await node.client.get(RESOURCE_CLAIM, "c", "default"))["metadata"]["uid"]
@@ -111,8 +109,7 @@ async def test_a_new_claim_waits_until_the_old_one_of_its_name_is_unprepared(nod
     assert (await node.pod())["status"]["phase"] == "Running"
 
 
-@scenario
-async def test_a_container_restarts_with_its_device_after_the_agent_has_restarted(node, _driver):
+async def test_a_container_restarts_with_its_device_after_the_agent_has_restarted(node, driver):
     await node.run_pods("web")
     await node.stop()
     await node.start()
@@ -121,7 +118,6 @@ async def test_a_container_restarts_with_its_device_after_the_agent_has_restarte
     assert (config_of(node, "web").attempt, dict(config_of(node, "web").env)["GPU"]) == (1, "x")
 
 
-@scenario
 async def test_health_is_shown_until_the_report_expires(node, driver):
     async def health():
         (status,) = (await node.container())["allocatedResourcesStatus"]
@@ -136,10 +132,9 @@ async def test_health_is_shown_until_the_report_expires(node, driver):
     assert await health() == [{"resourceID": f"{GPU}=x", "health": "Unknown"}]
 
 
-@scenario
-async def test_slices_survive_an_update_of_their_driver_but_not_its_death(node, old):
+async def test_slices_survive_an_update_of_their_driver_but_not_its_death(node, driver):
     await node.plane.add(resource_slice(NODE_NAME, "x"))
-    await node.kubelet.devices.drivers.deregister(old.plugin)
+    await node.kubelet.devices.drivers.deregister(driver.plugin)
     await node.advance(20)
     new = await DraDriver("new.sock").register(node)
     await node.advance(60)
@@ -150,23 +145,19 @@ async def test_slices_survive_an_update_of_their_driver_but_not_its_death(node, 
 
 
 @pytest.mark.parametrize("version", ["1.6.20~ds1", "v2.1.0"])
-def test_hooks_are_left_to_a_runtime_that_has_cdi(version):
-    async def steps(node, _driver):
-        async def runtime_version():
-            return RuntimeVersion("containerd", version)
+async def test_hooks_are_left_to_a_runtime_that_has_cdi(node, driver, version):
+    async def runtime_version():
+        return RuntimeVersion("containerd", version)
 
-        node.runtime.version = runtime_version
-        node.write_spec(hooks=[{"hookName": "createContainer", "path": "/bin/true"}])
-        await node.run_pods("web")
-        if version.startswith("1.6"):
-            assert "uses hooks, which needs containerd 1.7.2" in (await node.container())["state"]["waiting"]["message"]
-        else:
-            assert config_of(node, "web").cdi_devices == (f"{GPU}=x",)
-
-    scenario(steps)()
+    node.runtime.version = runtime_version
+    node.write_spec(hooks=[{"hookName": "createContainer", "path": "/bin/true"}])
+    await node.run_pods("web")
+    if version.startswith("1.6"):
+        assert "uses hooks, which needs containerd 1.7.2" in (await node.container())["state"]["waiting"]["message"]
+    else:
+        assert config_of(node, "web").cdi_devices == (f"{GPU}=x",)
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize(("error", "reason"), [("overheated", "overheated"), (None, "the driver returned no result")])
 async def test_a_pod_does_not_start_without_the_drivers_success_for_its_claim(error, reason):
     async with fake_node(WithCdi) as node:

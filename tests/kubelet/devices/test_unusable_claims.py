@@ -5,8 +5,7 @@ import pytest
 from kajitori.api.kinds.core import EVENT
 from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.objects.resource_claims import FAILED_PREPARE, as_consumer
-from kajitori.testing.node import FakeNode, pod_object
-from tests.support.kubelet.scenarios import scenario
+from kajitori.testing.node import pod_object
 
 REQUESTS = {"devices": {"requests": [{"name": "gpu", "exactly": {"deviceClassName": "gpu"}}]}}
 RESULT = {"request": "gpu", "driver": "gpu.example.com", "pool": "a", "device": "gpu-0"}
@@ -20,17 +19,14 @@ RESULT = {"request": "gpu", "driver": "gpu.example.com", "pool": "a", "device": 
         ("allocated", "DRA driver gpu.example.com is not registered"),
     ],
 )
-def test_the_pod_waits_with_the_reason(state: str, reason: str) -> None:
-    async def steps(node: FakeNode) -> None:
-        pod = await node.create(pod_object(resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}]))
-        if state != "missing":
-            await node.client.create(RESOURCE_CLAIM, {"metadata": {"name": "gpu"}, "spec": REQUESTS}, "default")
-        if state == "allocated":
-            status = {"allocation": {"devices": {"results": [RESULT]}}, "reservedFor": [as_consumer(pod)]}
-            await node.client.patch(RESOURCE_CLAIM, "gpu", {"status": status}, "default", subresource="status")
-        await node.advance(10)
-        assert (await node.container())["state"] == {"waiting": {"reason": "ContainerCreating"}}
-        assert set(await node.reasons()) == {FAILED_PREPARE}
-        assert any(reason in event["message"] for event in (await node.client.list(EVENT, "default")).items)
-
-    scenario(steps)
+async def test_the_pod_waits_with_the_reason(node, state: str, reason: str) -> None:
+    pod = await node.create(pod_object(resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}]))
+    if state != "missing":
+        await node.client.create(RESOURCE_CLAIM, {"metadata": {"name": "gpu"}, "spec": REQUESTS}, "default")
+    if state == "allocated":
+        status = {"allocation": {"devices": {"results": [RESULT]}}, "reservedFor": [as_consumer(pod)]}
+        await node.client.patch(RESOURCE_CLAIM, "gpu", {"status": status}, "default", subresource="status")
+    await node.advance(10)
+    assert (await node.container())["state"] == {"waiting": {"reason": "ContainerCreating"}}
+    assert set(await node.reasons()) == {FAILED_PREPARE}
+    assert any(reason in event["message"] for event in (await node.client.list(EVENT, "default")).items)

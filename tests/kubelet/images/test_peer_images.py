@@ -91,7 +91,7 @@ def test_truncated_archive_is_not_accepted_as_complete(ctr: pytest.MonkeyPatch) 
 
 
 @pytest.mark.parametrize(("path", "allowed"), [("/loadedImages", True), ("/pods", False), ("/loadedImagesX", False)])
-def test_another_node_gets_loaded_images_and_nothing_else(path: str, allowed: bool) -> None:
+async def test_another_node_gets_loaded_images_and_nothing_else(path: str, allowed: bool) -> None:
     class Rejecting:
         async def create(self, *_: object) -> dict[str, Any]:
             return {"status": {"allowed": False}}
@@ -100,83 +100,74 @@ def test_another_node_gets_loaded_images_and_nothing_else(path: str, allowed: bo
     access = Access(cast(Any, Rejecting()), VirtualClock(), "node-a")
     asked = access.admit(Request("GET", path, {}, ()), subject)
     if allowed:
-        asyncio.run(asked)
+        await asked
     else:
         with pytest.raises(Failure):
-            asyncio.run(asked)
+            await asked
 
 
 @pytest.mark.parametrize("policy", ["Never", "IfNotPresent"])
-def test_a_pod_runs_with_an_image_that_another_node_has_loaded(policy: str) -> None:
-    async def main() -> None:
-        async with fake_node() as found:
-            asked = []
+async def test_a_pod_runs_with_an_image_that_another_node_has_loaded(policy: str) -> None:
+    async with fake_node() as found:
+        asked = []
 
-            async def copy(name: str, from_any: bool) -> bool:
-                asked.append((name, from_any))
-                if name == LOADED:
-                    found.runtime.present.add(name)
-                return name == LOADED
+        async def copy(name: str, from_any: bool) -> bool:
+            asked.append((name, from_any))
+            if name == LOADED:
+                found.runtime.present.add(name)
+            return name == LOADED
 
-            await found.stop()
-            found.copy_image = copy
-            await found.start()
-            container = {"name": "main", "image": "notes-web:1", "imagePullPolicy": policy}
-            await found.create(pod_object(containers=[container]))
-            assert asked == [(LOADED, policy == "Never")]
-            assert not found.runtime.done("pull_image")
-
-    asyncio.run(main())
+        await found.stop()
+        found.copy_image = copy
+        await found.start()
+        container = {"name": "main", "image": "notes-web:1", "imagePullPolicy": policy}
+        await found.create(pod_object(containers=[container]))
+        assert asked == [(LOADED, policy == "Never")]
+        assert not found.runtime.done("pull_image")
 
 
-def test_others_are_not_asked_during_a_back_off() -> None:
-    async def main() -> None:
-        async with fake_node() as found:
-            asked = []
+async def test_others_are_not_asked_during_a_back_off() -> None:
+    async with fake_node() as found:
+        asked = []
 
-            async def copy(name: str, from_any: bool) -> bool:
-                asked.append((name, from_any))
-                return False
+        async def copy(name: str, from_any: bool) -> bool:
+            asked.append((name, from_any))
+            return False
 
-            await found.stop()
-            found.copy_image = copy
-            await found.start()
-            found.runtime.reject["pull_image"] = "no such host"
-            await found.create(pod_object(containers=[{"name": "main", "image": "lost:1"}]))
-            await found.advance(8)
-            assert asked == [("docker.io/library/lost:1", False), ("docker.io/library/lost:1", True)]
-            await found.advance(5)
-            assert len(asked) == 4
-
-    asyncio.run(main())
+        await found.stop()
+        found.copy_image = copy
+        await found.start()
+        found.runtime.reject["pull_image"] = "no such host"
+        await found.create(pod_object(containers=[{"name": "main", "image": "lost:1"}]))
+        await found.advance(8)
+        assert asked == [("docker.io/library/lost:1", False), ("docker.io/library/lost:1", True)]
+        await found.advance(5)
+        assert len(asked) == 4
 
 
 @pytest.mark.parametrize("registry_has_it", [True, False])
-def test_a_node_that_is_no_server_cannot_replace_an_image_of_a_registry(registry_has_it: bool) -> None:
-    async def main() -> None:
-        async with fake_node() as found:
-            copied = []
+async def test_a_node_that_is_no_server_cannot_replace_an_image_of_a_registry(registry_has_it: bool) -> None:
+    async with fake_node() as found:
+        copied = []
 
-            async def copy(name: str, from_any: bool) -> bool:
-                if from_any:
-                    copied.append(name)
-                    found.runtime.present.add(name)
-                return from_any
+        async def copy(name: str, from_any: bool) -> bool:
+            if from_any:
+                copied.append(name)
+                found.runtime.present.add(name)
+            return from_any
 
-            await found.stop()
-            found.copy_image = copy
-            await found.start()
-            if not registry_has_it:
-                found.runtime.reject["pull_image"] = "no such host"
-            container = {"name": "main", "image": "notes-web:1", "imagePullPolicy": "IfNotPresent"}
-            await found.create(pod_object(containers=[container]))
-            assert copied == ([] if registry_has_it else [LOADED])
-            assert LOADED in found.runtime.present
-
-    asyncio.run(main())
+        await found.stop()
+        found.copy_image = copy
+        await found.start()
+        if not registry_has_it:
+            found.runtime.reject["pull_image"] = "no such host"
+        container = {"name": "main", "image": "notes-web:1", "imagePullPolicy": "IfNotPresent"}
+        await found.create(pod_object(containers=[container]))
+        assert copied == ([] if registry_has_it else [LOADED])
+        assert LOADED in found.runtime.present
 
 
-def test_only_servers_are_asked_before_a_registry() -> None:
+async def test_only_servers_are_asked_before_a_registry() -> None:
     asked = []
 
     class Asking(PeerImages):
@@ -189,7 +180,7 @@ def test_only_servers_are_asked_before_a_registry() -> None:
     nodes = [node("has", LOADED), node("server", server=True)]
     elsewhere = Asking("own", lambda: nodes, cast(Any, None), cast(Any, None), VirtualClock())
     for from_any, names in ((False, ["server"]), (True, ["has", "server"]), (True, ["server"])):
-        assert not asyncio.run(elsewhere.copy(LOADED, from_any))
+        assert not await elsewhere.copy(LOADED, from_any)
         assert asked == names, "a node that was too slow is left out for a while"
         asked.clear()
 
@@ -199,7 +190,7 @@ def test_only_tags_of_images_that_were_not_pulled_count_as_loaded() -> None:
     assert loaded.loaded(images, "DIGEST\nsha256:b 1 containerd.io/distribution.source.docker.io=x") == [LOADED]
 
 
-def test_a_failure_of_ctr_has_its_message(ctr: pytest.MonkeyPatch, tmp_path: Path) -> None:
+async def test_a_failure_of_ctr_has_its_message(ctr: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (tmp_path / "ctr").write_text("#!/bin/sh\nprintf 'broken \\377\\n' >&2; exit 1")
     with pytest.raises(loaded.CtrFailed, match=r"^broken \ufffd$"):
-        asyncio.run(loaded.ctr(tmp_path / "socket", "images", "ls"))
+        await loaded.ctr(tmp_path / "socket", "images", "ls")

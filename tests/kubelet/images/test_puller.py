@@ -114,62 +114,53 @@ def test_cached_image_requires_credentials_by_policy(tmp_path, verification, loa
     assert records.may_use("sha256:1", "r.test/app", [ann])
 
 
-def test_slow_pull_does_not_block_other_pulls():
-    async def main():
-        clock = VirtualClock()
-        turns, began = PullLimiter(clock, at_once=1), []
+async def test_slow_pull_does_not_block_other_pulls():
+    clock = VirtualClock()
+    turns, began = PullLimiter(clock, at_once=1), []
 
-        async def pull(name, takes_s):
-            async with turns.turn(name):
-                began.append((name, clock.now() - start_s))
-                await clock.sleep(takes_s)
+    async def pull(name, takes_s):
+        async with turns.turn(name):
+            began.append((name, clock.now() - start_s))
+            await clock.sleep(takes_s)
 
-        start_s = clock.now()
-        tasks = [asyncio.create_task(pull(*what)) for what in (("slow", 1000), ("slow", 1), ("a", 5), ("b", 1))]
-        await clock.advance(500)
-        assert began == [("slow", 0), ("a", SLOW_S), ("b", SLOW_S + 5)]
-        await clock.advance(502)
-        assert began[-1] == ("slow", 1000)
-        await asyncio.gather(*tasks)
-
-    asyncio.run(main())
+    start_s = clock.now()
+    tasks = [asyncio.create_task(pull(*what)) for what in (("slow", 1000), ("slow", 1), ("a", 5), ("b", 1))]
+    await clock.advance(500)
+    assert began == [("slow", 0), ("a", SLOW_S), ("b", SLOW_S + 5)]
+    await clock.advance(502)
+    assert began[-1] == ("slow", 1000)
+    await asyncio.gather(*tasks)
 
 
-def test_pull_secrets_reach_the_registry_and_protect_the_cached_image():
-    async def main():
-        async with fake_node() as node:
-            await node.client.create(SECRET, secret("reg"))
-            containers = [{"name": "main", "image": "registry.test:5000/app:1"}]
-            await node.create(pod_object(containers=containers, imagePullSecrets=[{"name": "reg"}, {"name": "lost"}]))
-            assert node.runtime.done("pull_image") == [("registry.test:5000/app:1", "ann")]
-            assert "FailedToRetrieveImagePullSecret" in await node.reasons()
-            node.runtime.reject["pull_image"] = "401 Unauthorized"
-            await node.create(pod_object("stranger", containers=containers))
-            assert (await node.container("stranger"))["state"]["waiting"]["reason"] == "ErrImagePull"
-            await node.advance(2)
-            waiting = (await node.container("stranger"))["state"]["waiting"]
-            assert waiting["message"].endswith(": ErrImagePull: 401 Unauthorized")
-            await node.create(pod_object("friend", containers=containers, imagePullSecrets=[{"name": "reg"}]))
-            assert node.runtime.done("pull_image")[1:] == [("registry.test:5000/app:1", None)]
-            assert (await node.pod("friend"))["status"]["phase"] == "Running"
-
-    asyncio.run(main())
+async def test_pull_secrets_reach_the_registry_and_protect_the_cached_image():
+    async with fake_node() as node:
+        await node.client.create(SECRET, secret("reg"))
+        containers = [{"name": "main", "image": "registry.test:5000/app:1"}]
+        await node.create(pod_object(containers=containers, imagePullSecrets=[{"name": "reg"}, {"name": "lost"}]))
+        assert node.runtime.done("pull_image") == [("registry.test:5000/app:1", "ann")]
+        assert "FailedToRetrieveImagePullSecret" in await node.reasons()
+        node.runtime.reject["pull_image"] = "401 Unauthorized"
+        await node.create(pod_object("stranger", containers=containers))
+        assert (await node.container("stranger"))["state"]["waiting"]["reason"] == "ErrImagePull"
+        await node.advance(2)
+        waiting = (await node.container("stranger"))["state"]["waiting"]
+        assert waiting["message"].endswith(": ErrImagePull: 401 Unauthorized")
+        await node.create(pod_object("friend", containers=containers, imagePullSecrets=[{"name": "reg"}]))
+        assert node.runtime.done("pull_image")[1:] == [("registry.test:5000/app:1", None)]
+        assert (await node.pod("friend"))["status"]["phase"] == "Running"
 
 
-def test_pulls_above_the_rate_limit_are_retried():
-    async def main():
-        async with fake_node() as node:
-            await node.stop()
-            node.config = replace(node.config, registry_pull_qps=1, registry_burst=2)
-            await node.start()
-            for name in ("a", "b", "c"):
-                await node.create(pod_object(name, containers=[{"name": "main", "image": f"{name}:1"}]))
-            assert len(node.runtime.done("pull_image")) == 2
-            assert (await node.container("c"))["state"]["waiting"] == {
-                "reason": "ErrImagePull",
-                "message": "pull QPS exceeded",
-            }
-            await node.advance(11)
-            assert (await node.pod("c"))["status"]["phase"] == "Running"
-
-    asyncio.run(main())
+async def test_pulls_above_the_rate_limit_are_retried():
+    async with fake_node() as node:
+        await node.stop()
+        node.config = replace(node.config, registry_pull_qps=1, registry_burst=2)
+        await node.start()
+        for name in ("a", "b", "c"):
+            await node.create(pod_object(name, containers=[{"name": "main", "image": f"{name}:1"}]))
+        assert len(node.runtime.done("pull_image")) == 2
+        assert (await node.container("c"))["state"]["waiting"] == {
+            "reason": "ErrImagePull",
+            "message": "pull QPS exceeded",
+        }
+        await node.advance(11)
+        assert (await node.pod("c"))["status"]["phase"] == "Running"

@@ -1,7 +1,5 @@
 """When the node is under pressure, how long that lasts, and which pods are evicted."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.kinds.core import EVENT, NODE
@@ -138,42 +136,36 @@ def image(name, digests=("r/x@sha256:1",)):
     return ImageRecord(id=name, tags=(f"r/{name}:1",), digests=digests, size_bytes=10)
 
 
-def test_images_are_deleted_until_the_disk_is_below_the_threshold():
-    async def main():
-        clock, used = VirtualClock(), {"old", "older", "busy"}
-        store = Store(*map(image, ("old", "busy", "older")), image("loaded", ()))
-        collector = ImageCollector(store, clock, ImageLimits(85, 80, 120.0), lambda: used)
-        await collector.collect(10, 100)
-        used.discard("older")
-        await clock.advance(300)
-        await collector.collect(10, 100)
-        used.discard("old")
-        await clock.advance(300)
-        store.kept["new"] = image("new")
-        await collector.collect(84, 100)
-        assert len(store.kept) == 5
-        await collector.collect(88, 100)
-        assert set(store.kept) == {"old", "busy", "loaded", "new"}
-        await collector.remove_unused()
-        assert set(store.kept) == {"busy", "loaded", "new"}
-        await clock.advance(121)
-        await collector.remove_unused()
-        assert set(store.kept) == {"busy", "loaded"}
-
-    asyncio.run(main())
+async def test_images_are_deleted_until_the_disk_is_below_the_threshold():
+    clock, used = VirtualClock(), {"old", "older", "busy"}
+    store = Store(*map(image, ("old", "busy", "older")), image("loaded", ()))
+    collector = ImageCollector(store, clock, ImageLimits(85, 80, 120.0), lambda: used)
+    await collector.collect(10, 100)
+    used.discard("older")
+    await clock.advance(300)
+    await collector.collect(10, 100)
+    used.discard("old")
+    await clock.advance(300)
+    store.kept["new"] = image("new")
+    await collector.collect(84, 100)
+    assert len(store.kept) == 5
+    await collector.collect(88, 100)
+    assert set(store.kept) == {"old", "busy", "loaded", "new"}
+    await collector.remove_unused()
+    assert set(store.kept) == {"busy", "loaded", "new"}
+    await clock.advance(121)
+    await collector.remove_unused()
+    assert set(store.kept) == {"busy", "loaded"}
 
 
-def test_images_unused_beyond_the_maximum_age_are_deleted():
-    async def main():
-        clock, store = VirtualClock(), Store(image("unused"))
-        collector = ImageCollector(store, clock, ImageLimits(max_age_s=3600.0), lambda: ())
-        assert await collector.collect(0, 100) == ["unused"]
-        await clock.advance(3599)
-        assert await collector.collect(0, 100) == ["unused"]
-        await clock.advance(10)
-        assert await collector.collect(0, 100) == []
-
-    asyncio.run(main())
+async def test_images_unused_beyond_the_maximum_age_are_deleted():
+    clock, store = VirtualClock(), Store(image("unused"))
+    collector = ImageCollector(store, clock, ImageLimits(max_age_s=3600.0), lambda: ())
+    assert await collector.collect(0, 100) == ["unused"]
+    await clock.advance(3599)
+    assert await collector.collect(0, 100) == ["unused"]
+    await clock.advance(10)
+    assert await collector.collect(0, 100) == []
 
 
 def test_critical_pod_preempts_as_few_pods_as_possible():
@@ -193,51 +185,45 @@ def busy(name, cpu, **spec):
     return pod_object(name, containers=[{"name": "main", "image": "app:1", "resources": resources}], **spec)
 
 
-def test_critical_pod_preempts_others():
-    async def main():
-        async with fake_node() as node:
-            cpus = int(node.kubelet._context.allocatable["cpu"])
-            await node.create(busy("plain", f"{cpus * 1000 - 100}m"))
-            await node.create(busy("vital", "500m", priority=2_000_001_000))
-            await node.advance(2)
-            pushed = (await node.pod("plain"))["status"]
-            assert (pushed["phase"], pushed["reason"]) == ("Failed", "Preempting")
-            assert condition_is({"status": pushed}, "DisruptionTarget")
-            assert (await node.pod("vital"))["status"]["phase"] == "Running"
-
-    asyncio.run(main())
+async def test_critical_pod_preempts_others():
+    async with fake_node() as node:
+        cpus = int(node.kubelet._context.allocatable["cpu"])
+        await node.create(busy("plain", f"{cpus * 1000 - 100}m"))
+        await node.create(busy("vital", "500m", priority=2_000_001_000))
+        await node.advance(2)
+        pushed = (await node.pod("plain"))["status"]
+        assert (pushed["phase"], pushed["reason"]) == ("Failed", "Preempting")
+        assert condition_is({"status": pushed}, "DisruptionTarget")
+        assert (await node.pod("vital"))["status"]["phase"] == "Running"
 
 
-def test_memory_pressure_evicts_one_pod_at_a_time():
-    async def main():
-        async with fake_node() as node:
-            for name in ("small", "large", "larger"):
-                await node.create(pod_object(name))
-            runs = {record.labels["io.kubernetes.pod.name"]: record.id for record in node.runtime.found.values()}
-            sizes = {"small": 1, "large": 500, "larger": 900}
+async def test_memory_pressure_evicts_one_pod_at_a_time():
+    async with fake_node() as node:
+        for name in ("small", "large", "larger"):
+            await node.create(pod_object(name))
+        runs = {record.labels["io.kubernetes.pod.name"]: record.id for record in node.runtime.found.values()}
+        sizes = {"small": 1, "large": 500, "larger": 900}
 
-            async def usage():
-                return [
-                    ContainerUsage(container_id=runs[n], timestamp_s=1.0, memory_working_set_bytes=size * MIB)
-                    for n, size in sizes.items()
-                ]
-
-            node.runtime.usage = usage
-            housekeeping = node.kubelet._housekeeping
-            housekeeping.headroom = lambda: {Signal.MEMORY: Availability(50 * MIB, 8 * GIB)}
-            await node.advance(10)
-            assert [(await node.pod(name))["status"]["phase"] for name in sizes] == ["Running", "Running", "Failed"]
-            found = await node.client.get(NODE, "node-a")
-            assert condition_of(found, "MemoryPressure")["reason"] == "KubeletHasInsufficientMemory"
-            await node.create(pod_object("late"))
-            assert (await node.pod("late"))["status"]["reason"] == "Evicted"
-            housekeeping.headroom = lambda: {Signal.MEMORY: Availability(GIB, 8 * GIB)}
-            await node.advance(30)
-            assert [(await node.pod(name))["status"]["phase"] for name in sizes] == ["Running", "Running", "Failed"]
-            await node.kubelet._context.events.flush()
-            reported = [
-                e for e in (await node.client.list(EVENT, "default")).items if e["reason"] == "EvictionThresholdMet"
+        async def usage():
+            return [
+                ContainerUsage(container_id=runs[n], timestamp_s=1.0, memory_working_set_bytes=size * MIB)
+                for n, size in sizes.items()
             ]
-            assert reported[0]["message"] == "Attempting to reclaim memory"
 
-    asyncio.run(main())
+        node.runtime.usage = usage
+        housekeeping = node.kubelet._housekeeping
+        housekeeping.headroom = lambda: {Signal.MEMORY: Availability(50 * MIB, 8 * GIB)}
+        await node.advance(10)
+        assert [(await node.pod(name))["status"]["phase"] for name in sizes] == ["Running", "Running", "Failed"]
+        found = await node.client.get(NODE, "node-a")
+        assert condition_of(found, "MemoryPressure")["reason"] == "KubeletHasInsufficientMemory"
+        await node.create(pod_object("late"))
+        assert (await node.pod("late"))["status"]["reason"] == "Evicted"
+        housekeeping.headroom = lambda: {Signal.MEMORY: Availability(GIB, 8 * GIB)}
+        await node.advance(30)
+        assert [(await node.pod(name))["status"]["phase"] for name in sizes] == ["Running", "Running", "Failed"]
+        await node.kubelet._context.events.flush()
+        reported = [
+            e for e in (await node.client.list(EVENT, "default")).items if e["reason"] == "EvictionThresholdMet"
+        ]
+        assert reported[0]["message"] == "Attempting to reclaim memory"

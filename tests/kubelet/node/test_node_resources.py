@@ -1,6 +1,5 @@
 """The resources that a node offers to pods, and how its cgroups divide them."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -60,41 +59,33 @@ def test_huge_pages_are_counted_by_their_size(tmp_path):
 
 
 @pytest.mark.parametrize("unified", [False, True])
-def test_burstable_cgroup_weight_is_the_sum_of_requests(unified):
-    async def scenario():
-        async with fake_node() as node:
-            root = node.config.cgroup_root
-            (root if unified else root / "cpu").mkdir(parents=True)
-            if unified:
-                (root / "cgroup.controllers").touch()
+async def test_burstable_cgroup_weight_is_the_sum_of_requests(unified):
+    async with fake_node() as node:
+        root = node.config.cgroup_root
+        (root if unified else root / "cpu").mkdir(parents=True)
+        if unified:
+            (root / "cgroup.controllers").touch()
 
-            def share(quality):
-                place = f"{node.config.cgroup.strip('/')}/kubepods/{quality}"
-                return int(
-                    (root / place / "cpu.weight" if unified else root / "cpu" / place / "cpu.shares").read_text()
-                )
+        def share(quality):
+            place = f"{node.config.cgroup.strip('/')}/kubepods/{quality}"
+            return int((root / place / "cpu.weight" if unified else root / "cpu" / place / "cpu.shares").read_text())
 
-            for name in ("a", "b"):
-                container = {"name": "main", "image": "app:1", "resources": {"requests": {"cpu": "500m"}}}
-                await node.create(pod_object(name, containers=[container]))
+        for name in ("a", "b"):
+            container = {"name": "main", "image": "app:1", "resources": {"requests": {"cpu": "500m"}}}
+            await node.create(pod_object(name, containers=[container]))
+        await node.advance(1)
+        assert (share("burstable"), share("besteffort")) == ((39, 1) if unified else (1024, 2))
+        assert share("..") == share(".") == int(node.kubelet._context.allocatable["cpu"]) * 1024 or unified
+
+
+async def test_extended_resources_in_capacity_become_allocatable():
+    async with fake_node() as node:
+
+        async def offered_with(capacity):
+            await node.client.patch(NODE, "node-a", {"status": {"capacity": capacity}}, subresource="status")
             await node.advance(1)
-            assert (share("burstable"), share("besteffort")) == ((39, 1) if unified else (1024, 2))
-            assert share("..") == share(".") == int(node.kubelet._context.allocatable["cpu"]) * 1024 or unified
+            return (await node.client.get(NODE, "node-a"))["status"]["allocatable"]
 
-    asyncio.run(scenario())
-
-
-def test_extended_resources_in_capacity_become_allocatable():
-    async def scenario():
-        async with fake_node() as node:
-
-            async def offered_with(capacity):
-                await node.client.patch(NODE, "node-a", {"status": {"capacity": capacity}}, subresource="status")
-                await node.advance(1)
-                return (await node.client.get(NODE, "node-a"))["status"]["allocatable"]
-
-            before = await offered_with({})
-            assert await offered_with({"example.com/dongle": "4"}) == before | {"example.com/dongle": "4"}
-            assert await offered_with({"example.com/dongle": None}) == before
-
-    asyncio.run(scenario())
+        before = await offered_with({})
+        assert await offered_with({"example.com/dongle": "4"}) == before | {"example.com/dongle": "4"}
+        assert await offered_with({"example.com/dongle": None}) == before

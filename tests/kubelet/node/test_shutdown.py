@@ -39,37 +39,34 @@ class Announced:
             yield await self.said.get()
 
 
-def test_critical_pods_stop_last_and_new_pods_are_rejected():
-    async def main():
-        async with fake_node() as node:
-            node.runtime.ignores_sigterm |= {"main"}
-            await node.create(pod_object("plain"))
-            await node.create(pod_object("vital", priority=2_000_000_000, terminationGracePeriodSeconds=5))
-            announced, kubelet = Announced(), node.kubelet
-            shutdown = Shutdown(announced, node.clock, STAGES, kubelet.workers.values, kubelet._shutdown_changed)
-            task = asyncio.create_task(shutdown.run())
-            announced.said.put_nowait(True)
-            await node.advance(1)
-            found = await node.client.get(NODE, "node-a")
-            assert condition_of(found, "Ready")["message"] == "node is shutting down"
-            await node.create(pod_object("late"))
-            assert (await node.pod("late"))["status"]["reason"] == "NodeShutdown"
-            await node.advance(15)
-            assert node.runtime.done("stop_container") == [("main", 20)]
-            await node.advance(10)
-            pod = await node.pod("plain")
-            assert (pod["status"]["phase"], pod["status"]["reason"]) == ("Failed", "Terminated")
-            assert condition_is(pod, "DisruptionTarget")
-            assert node.runtime.done("stop_container") == [("main", 20), ("main", 5)]
-            await node.advance(10)
-            assert announced.steps == ["delay 30", "release"]
-            announced.said.put_nowait(False)
-            await node.advance(1)
-            assert condition_is(await node.client.get(NODE, "node-a"), "Ready")
-            assert announced.steps[-1] == "delay 30"
-            task.cancel()
-
-    asyncio.run(main())
+async def test_critical_pods_stop_last_and_new_pods_are_rejected():
+    async with fake_node() as node:
+        node.runtime.ignores_sigterm |= {"main"}
+        await node.create(pod_object("plain"))
+        await node.create(pod_object("vital", priority=2_000_000_000, terminationGracePeriodSeconds=5))
+        announced, kubelet = Announced(), node.kubelet
+        shutdown = Shutdown(announced, node.clock, STAGES, kubelet.workers.values, kubelet._shutdown_changed)
+        task = asyncio.create_task(shutdown.run())
+        announced.said.put_nowait(True)
+        await node.advance(1)
+        found = await node.client.get(NODE, "node-a")
+        assert condition_of(found, "Ready")["message"] == "node is shutting down"
+        await node.create(pod_object("late"))
+        assert (await node.pod("late"))["status"]["reason"] == "NodeShutdown"
+        await node.advance(15)
+        assert node.runtime.done("stop_container") == [("main", 20)]
+        await node.advance(10)
+        pod = await node.pod("plain")
+        assert (pod["status"]["phase"], pod["status"]["reason"]) == ("Failed", "Terminated")
+        assert condition_is(pod, "DisruptionTarget")
+        assert node.runtime.done("stop_container") == [("main", 20), ("main", 5)]
+        await node.advance(10)
+        assert announced.steps == ["delay 30", "release"]
+        announced.said.put_nowait(False)
+        await node.advance(1)
+        assert condition_is(await node.client.get(NODE, "node-a"), "Ready")
+        assert announced.steps[-1] == "delay 30"
+        task.cancel()
 
 
 def test_pods_stop_by_priority_if_configured():
@@ -88,7 +85,6 @@ def test_dbus_messages_are_parsed():
     assert announced(b"Monitoring bus message stream.") is None
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize(("is_torn_down", "lasts_s"), [(True, 0), (False, 20)])
 async def test_a_stage_ends_with_its_last_pod_or_at_its_limit(is_torn_down, lasts_s):
     clock, announced = VirtualClock(), Announced()

@@ -1,6 +1,5 @@
 """Growing `local` volumes that pods use, in upstream's steps and words."""
 
-import asyncio
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
@@ -99,68 +98,55 @@ async def _grow(node: FakeNode) -> str:
     return str(claim["status"]["capacity"]["storage"])
 
 
-def test_a_claim_learns_that_its_volume_has_grown_while_a_pod_uses_it(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with fake_node() as node:
-            await _with_volume(node, tmp_path)
-            assert (await node.pod())["status"]["phase"] == "Running"
-            assert await _grow(node) == "2Gi"
-            assert (await node.reasons()).count("FileSystemResizeSuccessful") == 2
-            reported = {e["message"]: e["involvedObject"]["kind"] for e in (await node.client.list(EVENT)).items}
-            assert 'MountVolume.NodeExpandVolume succeeded for volume "disk" node-a' in reported
-
-    asyncio.run(scenario())
+async def test_a_claim_learns_that_its_volume_has_grown_while_a_pod_uses_it(tmp_path: Path) -> None:
+    async with fake_node() as node:
+        await _with_volume(node, tmp_path)
+        assert (await node.pod())["status"]["phase"] == "Running"
+        assert await _grow(node) == "2Gi"
+        assert (await node.reasons()).count("FileSystemResizeSuccessful") == 2
+        reported = {e["message"]: e["involvedObject"]["kind"] for e in (await node.client.list(EVENT)).items}
+        assert 'MountVolume.NodeExpandVolume succeeded for volume "disk" node-a' in reported
 
 
-def test_failed_expansion_is_reported_and_retried_with_backoff(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_failed_expansion_is_reported_and_retried_with_backoff(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     tries = []
 
     async def reject(device: Path, mounted_at: Path) -> None:
         tries.append(device)
         raise ExpansionFailed("resize of device /dev/sdb failed: exit status 1. resize2fs output: no")
 
-    async def scenario() -> None:
-        async with fake_node() as node:
-            await _with_volume(node, tmp_path)
-            monkeypatch.setattr(in_tree, "grow_device", reject)
-            monkeypatch.setattr(Path, "is_block_device", lambda path: path == tmp_path)
-            assert await _grow(node) == "1Gi"
-            await node.advance(30)
-            assert 4 <= len(tries) <= 8
-            await node.reasons()
-            reported = [
-                e["message"] for e in (await node.client.list(EVENT)).items if e["reason"] == "VolumeResizeFailed"
-            ]
-            why = "resize of device /dev/sdb failed: exit status 1. resize2fs output: no"
-            assert reported == [f'NodeExpandVolume.NodeExpandVolume failed for volume "disk" : {why}']
-
-    asyncio.run(scenario())
+    async with fake_node() as node:
+        await _with_volume(node, tmp_path)
+        monkeypatch.setattr(in_tree, "grow_device", reject)
+        monkeypatch.setattr(Path, "is_block_device", lambda path: path == tmp_path)
+        assert await _grow(node) == "1Gi"
+        await node.advance(30)
+        assert 4 <= len(tries) <= 8
+        await node.reasons()
+        reported = [e["message"] for e in (await node.client.list(EVENT)).items if e["reason"] == "VolumeResizeFailed"]
+        why = "resize of device /dev/sdb failed: exit status 1. resize2fs output: no"
+        assert reported == [f'NodeExpandVolume.NodeExpandVolume failed for volume "disk" : {why}']
 
 
-def test_read_only_volume_is_not_expanded(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with fake_node() as node:
-            await _with_volume(node, tmp_path, readOnly=True)
-            assert await _grow(node) == "1Gi"
-
-    asyncio.run(scenario())
+async def test_read_only_volume_is_not_expanded(tmp_path: Path) -> None:
+    async with fake_node() as node:
+        await _with_volume(node, tmp_path, readOnly=True)
+        assert await _grow(node) == "1Gi"
 
 
-def test_offline_expansion_completes_with_the_next_pod(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with fake_node() as node:
-            await _with_volume(node, tmp_path, readOnly=True)
-            assert await _grow(node) == "1Gi"
-            volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]
-            container = {"name": "main", "image": "app:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}
-            await node.create(pod_object("writer", containers=[container], volumes=volumes))
-            claim = await node.client.get(PERSISTENT_VOLUME_CLAIM, "data", "default")
-            assert claim["status"]["capacity"]["storage"] == "2Gi"
-
-    asyncio.run(scenario())
+async def test_offline_expansion_completes_with_the_next_pod(tmp_path: Path) -> None:
+    async with fake_node() as node:
+        await _with_volume(node, tmp_path, readOnly=True)
+        assert await _grow(node) == "1Gi"
+        volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]
+        container = {"name": "main", "image": "app:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}
+        await node.create(pod_object("writer", containers=[container], volumes=volumes))
+        claim = await node.client.get(PERSISTENT_VOLUME_CLAIM, "data", "default")
+        assert claim["status"]["capacity"]["storage"] == "2Gi"
 
 
-@pytest.mark.anyio
 async def test_a_claim_that_has_its_volumes_size_is_not_polled(tmp_path):
     async with fake_node() as node:
         await _with_volume(node, tmp_path)
@@ -193,27 +179,23 @@ def sized(monkeypatch):
     )
 
 
-@pytest.mark.anyio
 async def test_a_volume_whose_claim_was_deleted_or_recreated_is_not_expanded(sized):
     sized.client.get.side_effect = [NotFound("gone"), sized.claim | {"metadata": {"uid": "2"}}]
     assert [await sized.reconcile(), await sized.reconcile(), sized.grow.called] == [None, None, False]
 
 
-@pytest.mark.anyio
 async def test_a_shared_volume_is_expanded_here_although_another_node_has_finished_the_claim(sized):
     sized.claim["status"]["capacity"]["storage"] = "2Gi"
     assert await sized.reconcile() is None
     assert (sized.grow.call_args.args, sized.write.called) == ((sized.mounted, "2Gi"), False)
 
 
-@pytest.mark.anyio
 async def test_a_volume_that_cannot_grow_in_use_gets_a_warning_and_no_retry(sized):
     sized.grow.side_effect = ExpansionWhileInUse("in use")
     assert await sized.reconcile() is None
     assert sized.worker.record_event.call_args.args[:2] == ("Warning", "VolumeResizeFailed")
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize(
     ("request_now", "stage"), [("2Gi", "NodeResizeInProgress"), ("1500Mi", "NodeResizeInfeasible")]
 )

@@ -82,52 +82,43 @@ async def watched(tmp_path):
     await asyncio.gather(task, return_exceptions=True)
 
 
-def test_a_plugin_is_registered_while_its_socket_exists(tmp_path):
-    async def scenario():
-        async with watched(tmp_path) as (registry, handler):
-            (registry / "nested").mkdir()
-            for _ in range(2):
-                async with registrar(
-                    registry / "nested/a.sock", endpoint="/var/lib/kubelet/plugins/a/csi.sock"
-                ) as statuses:
-                    what, plugin = await handler.next()
-                    assert (what, plugin.endpoint.path) == ("register", registry.parent / "plugins/a/csi.sock")
-                    assert (await statuses.get()).plugin_registered
-                assert await handler.next() == ("deregister", plugin)
-
-    asyncio.run(scenario())
+async def test_a_plugin_is_registered_while_its_socket_exists(tmp_path):
+    async with watched(tmp_path) as (registry, handler):
+        (registry / "nested").mkdir()
+        for _ in range(2):
+            async with registrar(
+                registry / "nested/a.sock", endpoint="/var/lib/kubelet/plugins/a/csi.sock"
+            ) as statuses:
+                what, plugin = await handler.next()
+                assert (what, plugin.endpoint.path) == ("register", registry.parent / "plugins/a/csi.sock")
+                assert (await statuses.get()).plugin_registered
+            assert await handler.next() == ("deregister", plugin)
 
 
 @pytest.mark.parametrize(
     ("info", "reason"),
     [({"name": "unwanted"}, "no version in common"), ({"type": "Other"}, "no handler registered for plugin type")],
 )
-def test_rejected_plugin_gets_the_reason(tmp_path, info, reason):
-    async def scenario():
-        async with watched(tmp_path) as (registry, _):
-            async with registrar(registry / "a.sock", **info) as statuses:
-                status = await asyncio.wait_for(statuses.get(), 30)
-            assert not status.plugin_registered
-            assert reason in status.error
-
-    asyncio.run(scenario())
+async def test_rejected_plugin_gets_the_reason(tmp_path, info, reason):
+    async with watched(tmp_path) as (registry, _):
+        async with registrar(registry / "a.sock", **info) as statuses:
+            status = await asyncio.wait_for(statuses.get(), 30)
+        assert not status.plugin_registered
+        assert reason in status.error
 
 
-def test_a_plugin_that_hangs_delays_no_other(tmp_path):
-    async def scenario():
-        async with (
-            watched(tmp_path) as (registry, handler),
-            registrar(registry / "a.sock", name="hangs"),
-            registrar(registry / "b.sock", name="b"),
-        ):
-            assert (await handler.next())[1].name == "b"
-
-    asyncio.run(scenario())
+async def test_a_plugin_that_hangs_delays_no_other(tmp_path):
+    async with (
+        watched(tmp_path) as (registry, handler),
+        registrar(registry / "a.sock", name="hangs"),
+        registrar(registry / "b.sock", name="b"),
+    ):
+        assert (await handler.next())[1].name == "b"
 
 
-def test_a_missing_socket_is_unavailable():
+async def test_a_missing_socket_is_unavailable():
     with pytest.raises(CallFailed, match="code = Unavailable desc = cannot connect to /missing/a"):
-        asyncio.run(SocketEndpoint(Path("/missing/a.sock")).call("/a/b", pb.InfoRequest(), pb.PluginInfo, 1))
+        await SocketEndpoint(Path("/missing/a.sock")).call("/a/b", pb.InfoRequest(), pb.PluginInfo, 1)
 
 
 def bind(path):
@@ -154,7 +145,6 @@ async def polled(tmp_path, monkeypatch):
         yield world
 
 
-@pytest.mark.anyio
 async def test_without_inotify_sockets_are_found_by_polling_except_hidden_ones(polled):
     for name in ("a", "b", "c", "d"):
         bind(polled.directory / name)
@@ -164,7 +154,6 @@ async def test_without_inotify_sockets_are_found_by_polling_except_hidden_ones(p
     assert (polled.handler.register.call_count, polled.handler.deregister.call_count) == (4, 0)
 
 
-@pytest.mark.anyio
 async def test_a_failing_plugin_is_retried_with_a_growing_pause_until_its_socket_is_new(polled):
     times_s = []
 
@@ -183,7 +172,6 @@ async def test_a_failing_plugin_is_retried_with_a_growing_pause_until_its_socket
         await polled.clock.advance(watching.RESCAN_S - 0.5 + 0.01 * stamp)
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("rejection", [None, PluginRejected("too old")])
 async def test_a_plugin_that_cannot_be_notified_does_not_stay_registered(polled, rejection, caplog):
     polled.fails.side_effect = [None, CallFailed("Unavailable", "gone")]

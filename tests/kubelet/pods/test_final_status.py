@@ -1,7 +1,5 @@
 """A pod that ended before its containers ran shows them as failed, not as still waiting."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.kinds.core import POD
@@ -19,34 +17,30 @@ INITIALIZING = {"waiting": {"reason": "PodInitializing"}}
 HELD = {"name": "main", "image": "app:1", "envFrom": [{"configMapRef": {"name": "missing"}}]}
 
 
-def ended(*, deleted, **spec):
+async def ended(*, deleted, **spec):
     """The status of a pod whose deadline has passed, or which was deleted while a finalizer keeps it."""
-
-    async def scenario():
-        async with fake_node() as node:
-            pod = pod_object(activeDeadlineSeconds=None if deleted else 30, **spec)
-            pod["metadata"]["finalizers"] = ["example.org/keep"]
-            await node.create(pod)
-            assert (await node.pod())["status"]["phase"] == "Pending"
-            if deleted:
-                await node.client.delete(POD, "web", "default")
-            await node.advance(31)
-            await node.settle()
-            return (await node.pod())["status"]
-
-    return asyncio.run(scenario())
+    async with fake_node() as node:
+        pod = pod_object(activeDeadlineSeconds=None if deleted else 30, **spec)
+        pod["metadata"]["finalizers"] = ["example.org/keep"]
+        await node.create(pod)
+        assert (await node.pod())["status"]["phase"] == "Pending"
+        if deleted:
+            await node.client.delete(POD, "web", "default")
+        await node.advance(31)
+        await node.settle()
+        return (await node.pod())["status"]
 
 
 @pytest.mark.parametrize("deleted", [True, False])
-def test_container_that_was_due_to_start_is_reported_failed(deleted):
-    status = ended(deleted=deleted, containers=[HELD])
+async def test_container_that_was_due_to_start_is_reported_failed(deleted):
+    status = await ended(deleted=deleted, containers=[HELD])
     assert status["phase"] == "Failed"
     assert status["containerStatuses"][0]["state"] == LOST
 
 
-def test_container_that_was_not_due_to_start_stays_waiting():
+async def test_container_that_was_not_due_to_start_stays_waiting():
     inits = [HELD | {"name": "first"}, {"name": "second", "image": "app:1"}]
-    status = ended(deleted=False, initContainers=inits)
+    status = await ended(deleted=False, initContainers=inits)
     assert [init["state"] for init in status["initContainerStatuses"]] == [LOST, INITIALIZING]
     assert status["containerStatuses"][0]["state"] == INITIALIZING
 

@@ -1,6 +1,5 @@
 """Logs are where collectors look for them, and nothing of them is left behind."""
 
-import asyncio
 from dataclasses import replace
 from pathlib import Path
 
@@ -115,14 +114,11 @@ def test_a_read_only_view_of_the_host_has_places_for_the_logs_of_its_own_node(co
         assert Path(view.host_path).is_dir()
 
 
-def test_the_agent_shows_logs_for_as_long_as_there_is_a_pod():
-    async def main():
-        async with fake_node() as node:
-            await node.create(pod_object())
-            system = node.config.system_logs
-            assert len(list((system / "pods").iterdir())) == len(list((system / "containers").iterdir())) == 1
-            await node.client.delete(POD, "web", "default")
-            await node.settle()
-            assert [*(system / "pods").iterdir(), *(system / "containers").iterdir()] == []
-
-    asyncio.run(main())
+async def test_the_agent_shows_logs_for_as_long_as_there_is_a_pod():
+    async with fake_node() as node:
+        await node.create(pod_object())
+        system = node.config.system_logs
+        assert len(list((system / "pods").iterdir())) == len(list((system / "containers").iterdir())) == 1
+        await node.client.delete(POD, "web", "default")
+        await node.settle()
+        assert [*(system / "pods").iterdir(), *(system / "containers").iterdir()] == []

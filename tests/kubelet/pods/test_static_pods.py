@@ -1,7 +1,7 @@
 """Pods from files run whatever the API server says, which gets a mirror of each."""
 
-import asyncio
 import json
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -40,17 +40,15 @@ class Node(FakeNode):
         return self.runtime.done("start_container")
 
 
-def scenario(scenario):
-    async def main():
-        async with fake_node(Node) as node:
-            await node.advance(3)
-            await scenario(node)
-
-    asyncio.run(main())
+@asynccontextmanager
+async def settled_node():
+    async with fake_node(Node) as node:
+        await node.advance(3)
+        yield node
 
 
-def test_manifest_file_becomes_a_pod_with_a_mirror():
-    async def steps(node):
+async def test_manifest_file_becomes_a_pod_with_a_mirror():
+    async with settled_node() as node:
         mirror = await node.pod("web-node-a")
         assert condition_is(mirror, "Ready")
         assert mirror["metadata"]["ownerReferences"][0]["kind"] == "Node"
@@ -58,11 +56,9 @@ def test_manifest_file_becomes_a_pod_with_a_mirror():
         assert mirror["metadata"]["annotations"][ANNOTATION_MIRROR_POD] == worker.state.uid != mirror["metadata"]["uid"]
         assert is_critical(worker.state.pod)
 
-    scenario(steps)
 
-
-def test_deleted_mirror_pod_is_recreated():
-    async def steps(node):
+async def test_deleted_mirror_pod_is_recreated():
+    async with settled_node() as node:
         old = await node.pod("web-node-a")
         await node.client.delete(POD, "web-node-a", "default")
         await node.advance(5)
@@ -71,22 +67,18 @@ def test_deleted_mirror_pod_is_recreated():
         assert condition_is(new, "Ready")
         assert len(node.started) == 1
 
-    scenario(steps)
 
-
-def test_the_next_agent_finds_its_pods_again():
-    async def steps(node):
+async def test_the_next_agent_finds_its_pods_again():
+    async with settled_node() as node:
         await node.stop()
         await node.start()
         await node.advance(5)
         assert len(node.started) == 1
         assert condition_is(await node.pod("web-node-a"), "Ready")
 
-    scenario(steps)
 
-
-def test_changed_file_replaces_the_pod_unless_it_is_invalid():
-    async def steps(node):
+async def test_changed_file_replaces_the_pod_unless_it_is_invalid():
+    async with settled_node() as node:
         (node.files / "web.yaml").write_text(MANIFEST + "  containers: {")
         await node.advance(25)
         assert len(node.kubelet.workers) == len(node.started) == 1
@@ -95,29 +87,23 @@ def test_changed_file_replaces_the_pod_unless_it_is_invalid():
         assert node.started == [("main",), ("other",)]
         assert (await node.container("web-node-a"))["name"] == "other"
 
-    scenario(steps)
 
-
-def test_a_removed_file_ends_the_pod():
-    async def steps(node):
+async def test_a_removed_file_ends_the_pod():
+    async with settled_node() as node:
         (node.files / "web.yaml").unlink()
         await node.advance(25)
         assert (node.runtime.boxes, node.runtime.found, node.kubelet.workers) == ({}, {}, {})
         assert not await node.exists("web-node-a")
 
-    scenario(steps)
 
-
-def test_mirror_pods_are_deleted_when_static_pods_are_disabled():
-    async def steps(node):
+async def test_mirror_pods_are_deleted_when_static_pods_are_disabled():
+    async with settled_node() as node:
         await node.stop()
         node.config = replace(node.config, static_pod_path=None)
         await node.start()
         await node.advance(10)
         assert not await node.exists("web-node-a")
         assert node.runtime.found == {}
-
-    scenario(steps)
 
 
 @pytest.mark.parametrize(
@@ -152,38 +138,35 @@ class Page(BaseHTTPRequestHandler):
         """Keeps the test's output clean."""
 
 
-def test_static_pods_are_read_from_a_url(monkeypatch):
+async def test_static_pods_are_read_from_a_url(monkeypatch):
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-
-    async def main():
-        async with fake_node() as node:
-            await node.stop()
-            url = f"http://127.0.0.1:{server.server_port}/pods"
-            node.config = replace(node.config, static_pod_url=url, static_pod_headers={"X-Node": ("a",)})
-            item = {"metadata": {"name": "web"}, "spec": {"containers": [{"name": "main", "image": "app:1"}]}}
-            Page.text = json.dumps({"apiVersion": "v1", "kind": "PodList", "items": [item]})
-            await node.start()
-            await node.advance(3)
-            assert (await node.pod("web-node-a"))["metadata"]["annotations"][SOURCE] == "http"
-            Page.text = "no pod"
-            await node.advance(25)
-            assert node.runtime.running("main"), "a slip on the page ends nothing"
-            Page.text = json.dumps({"apiVersion": "v1", "kind": "PodList", "items": []})
-            await node.advance(60)
-            assert not node.runtime.running("main")
-            assert not await node.exists("web-node-a")
 
     with HTTPServer(("127.0.0.1", 0), Page) as server:
         thread = Thread(target=server.serve_forever)
         thread.start()
         try:
-            asyncio.run(main())
+            async with fake_node() as node:
+                await node.stop()
+                url = f"http://127.0.0.1:{server.server_port}/pods"
+                node.config = replace(node.config, static_pod_url=url, static_pod_headers={"X-Node": ("a",)})
+                item = {"metadata": {"name": "web"}, "spec": {"containers": [{"name": "main", "image": "app:1"}]}}
+                Page.text = json.dumps({"apiVersion": "v1", "kind": "PodList", "items": [item]})
+                await node.start()
+                await node.advance(3)
+                assert (await node.pod("web-node-a"))["metadata"]["annotations"][SOURCE] == "http"
+                Page.text = "no pod"
+                await node.advance(25)
+                assert node.runtime.running("main"), "a slip on the page ends nothing"
+                Page.text = json.dumps({"apiVersion": "v1", "kind": "PodList", "items": []})
+                await node.advance(60)
+                assert not node.runtime.running("main")
+                assert not await node.exists("web-node-a")
         finally:
             server.shutdown()
             thread.join()
 
 
-def test_the_headers_of_a_url_follow_redirects_only_to_the_same_server(monkeypatch):
+async def test_the_headers_of_a_url_follow_redirects_only_to_the_same_server(monkeypatch):
     monkeypatch.setenv("no_proxy", "*")
     seen = {}
 
@@ -198,13 +181,13 @@ def test_the_headers_of_a_url_follow_redirects_only_to_the_same_server(monkeypat
     with HTTPServer(("127.0.0.1", 0), Redirects) as server:
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         page = ManifestUrl(f"http://127.0.0.1:{server.server_port}/first", {"Authorization": ("word",)}, "a")
-        asyncio.run(page.refresh())
+        await page.refresh()
         server.shutdown()
     assert seen == {"/first": "word", "/same": "word", "/other": None}
 
 
-def test_an_oversized_manifest_leaves_the_running_pod_alone(monkeypatch):
-    async def steps(node):
+async def test_an_oversized_manifest_leaves_the_running_pod_alone(monkeypatch):
+    async with settled_node() as node:
         monkeypatch.setattr(static_pods, "FILE_BYTES_MAX", len(MANIFEST))
         (node.files / "web.yaml").write_text(MANIFEST.replace("app:1", "app:22"))
         await node.advance(25)
@@ -213,14 +196,10 @@ def test_an_oversized_manifest_leaves_the_running_pod_alone(monkeypatch):
         await node.advance(25)
         assert (await node.pod("web-node-a"))["spec"]["containers"][0]["image"] == "app:2"
 
-    scenario(steps)
 
-
-def test_a_mirrors_status_is_restored_after_somebody_overwrites_it():
-    async def steps(node):
+async def test_a_mirrors_status_is_restored_after_somebody_overwrites_it():
+    async with settled_node() as node:
         patch = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
         await node.client.patch(POD, "web-node-a", patch, "default", subresource="status")
         await node.advance(1)
         assert condition_is(await node.pod("web-node-a"), "Ready")
-
-    scenario(steps)

@@ -11,8 +11,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.pods.status_writer import StatusWriter
 from tests.support.doubles import SkippingClock
 
-pytestmark = pytest.mark.anyio
-
 POD = {"metadata": {"name": "web", "namespace": "shop", "uid": "1", "resourceVersion": "1"}}
 
 
@@ -35,28 +33,25 @@ class Pods:
         return self.pod
 
 
-def written(pods: Pods) -> list[str]:
-    async def scenario() -> None:
-        clock = VirtualClock()
-        writer = StatusWriter(pods, clock, {})
-        writer.write(POD, {"phase": "Pending"})
-        await asyncio.sleep(0)
-        writer.write(POD, {"phase": "Running"})
-        await clock.advance(60)
-        await writer.drained()
-
-    asyncio.run(scenario())
+async def written(pods: Pods) -> list[str]:
+    clock = VirtualClock()
+    writer = StatusWriter(pods, clock, {})
+    writer.write(POD, {"phase": "Pending"})
+    await asyncio.sleep(0)
+    writer.write(POD, {"phase": "Running"})
+    await clock.advance(60)
+    await writer.drained()
     return pods.written
 
 
 @pytest.mark.parametrize("error", [Conflict("busy"), NotFound("not yet"), Disconnected("cut"), KeyError("metadata")])
-def test_newest_status_arrives_after_rejected_writes(error):
-    assert written(Pods([error, error]))[-1] == "Running"
+async def test_newest_status_arrives_after_rejected_writes(error):
+    assert (await written(Pods([error, error])))[-1] == "Running"
 
 
 @pytest.mark.parametrize("pod", [None, {"metadata": {**POD["metadata"], "uid": "2"}}])
-def test_status_of_a_deleted_pod_is_dropped(pod):
-    assert written(Pods([Conflict("another pod"), Conflict("another pod")], pod)) == []
+async def test_status_of_a_deleted_pod_is_dropped(pod):
+    assert await written(Pods([Conflict("another pod"), Conflict("another pod")], pod)) == []
 
 
 WEB = {"metadata": {"name": "web", "namespace": "default", "uid": "1", "resourceVersion": "5"}}

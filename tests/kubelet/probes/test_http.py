@@ -111,7 +111,7 @@ def hook(port, scheme):
 
 
 @pytest.mark.parametrize("scheme", ["HTTP", "HTTPS"])
-def test_hook_accepts_any_status_code(scheme):
+async def test_hook_accepts_any_status_code(scheme):
     """A server of plain HTTP that is asked for HTTPS responds in the middle of the TLS handshake, and is asked
     again."""
     response = b"HTTP/1.1 404 Not Found\r\n\r\n"
@@ -123,23 +123,18 @@ def test_hook_accepts_any_status_code(scheme):
         writer.write(response)
         writer.close()
 
-    async def main():
-        async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
-            return await hook(server.sockets[0].getsockname()[1], scheme)
-
     agents = []
-    assert asyncio.run(main()) == (["LifecycleHTTPFallback"] if scheme == "HTTPS" else [])
+    async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+        result = await hook(server.sockets[0].getsockname()[1], scheme)
+    assert result == (["LifecycleHTTPFallback"] if scheme == "HTTPS" else [])
     assert agents == ["kube-lifecycle"]
 
 
-def test_hook_without_a_response_fails():
-    async def main():
-        async with await asyncio.start_server(lambda *_: None, "127.0.0.1", 0) as server:
-            port = server.sockets[0].getsockname()[1]
-        with pytest.raises(HookFailed, match='HTTP lifecycle hook \\(/started\\) for Container "main"'):
-            await hook(port, "HTTP")
-
-    asyncio.run(main())
+async def test_hook_without_a_response_fails():
+    async with await asyncio.start_server(lambda *_: None, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+    with pytest.raises(HookFailed, match='HTTP lifecycle hook \\(/started\\) for Container "main"'):
+        await hook(port, "HTTP")
 
 
 class Watch:
@@ -154,14 +149,11 @@ class Watch:
         self.now_s += duration_s
 
 
-def test_probes_start_one_period_apart_regardless_of_their_duration():
-    async def main():
-        clock = Watch()
-        beat, began = Ticker(clock, 10.0), []
-        for took_s in (0, 4, 25, 1, 1):
-            began.append(clock.now_s)
-            clock.now_s += took_s
-            await beat.wait()
-        return began
-
-    assert asyncio.run(main()) == [0, 10, 20, 45, 50]
+async def test_probes_start_one_period_apart_regardless_of_their_duration():
+    clock = Watch()
+    beat, began = Ticker(clock, 10.0), []
+    for took_s in (0, 4, 25, 1, 1):
+        began.append(clock.now_s)
+        clock.now_s += took_s
+        await beat.wait()
+    assert began == [0, 10, 20, 45, 50]

@@ -70,47 +70,39 @@ class Cloud:
         return CredentialProviders(clock, Accounts(), self.file, self.programs, metrics)
 
 
-def test_credentials_are_cached_by_the_responses_duration_and_key_type(tmp_path: Path) -> None:
-    async def main() -> None:
-        cloud, clock = Cloud(tmp_path), VirtualClock()
-        providers = cloud.providers(clock)
-        ((place, credential),) = await providers.places(POD, IMAGE)
-        assert (place, credential.username, credential.password, credential.origin) == (
-            "*.cloud.test",
-            "ann",
-            "pw",
-            None,
-        )
-        assert cloud.asked == [{"kind": "CredentialProviderRequest", "apiVersion": V1, "image": IMAGE}]
-        assert await providers.places(POD, "eu.cloud.test/other")
-        assert not await providers.places(POD, "docker.io/library/app")
-        assert len(cloud.asked) == 1
-        assert await providers.places(POD, "us.cloud.test/app")
-        await clock.advance(3601)
-        cloud.responds({"cacheKeyType": "Global", "cacheDuration": "0s", "auth": None})
-        assert not await providers.places(POD, IMAGE)
-        assert not await providers.places(POD, IMAGE)
-        assert len(cloud.asked) == 4, "nothing is kept of an answer that holds for no time"
-
-    asyncio.run(main())
+async def test_credentials_are_cached_by_the_responses_duration_and_key_type(tmp_path: Path) -> None:
+    cloud, clock = Cloud(tmp_path), VirtualClock()
+    providers = cloud.providers(clock)
+    ((place, credential),) = await providers.places(POD, IMAGE)
+    assert (place, credential.username, credential.password, credential.origin) == (
+        "*.cloud.test",
+        "ann",
+        "pw",
+        None,
+    )
+    assert cloud.asked == [{"kind": "CredentialProviderRequest", "apiVersion": V1, "image": IMAGE}]
+    assert await providers.places(POD, "eu.cloud.test/other")
+    assert not await providers.places(POD, "docker.io/library/app")
+    assert len(cloud.asked) == 1
+    assert await providers.places(POD, "us.cloud.test/app")
+    await clock.advance(3601)
+    cloud.responds({"cacheKeyType": "Global", "cacheDuration": "0s", "auth": None})
+    assert not await providers.places(POD, IMAGE)
+    assert not await providers.places(POD, IMAGE)
+    assert len(cloud.asked) == 4, "nothing is kept of an answer that holds for no time"
 
 
-def test_provider_gets_the_service_account_token_and_requested_annotations(tmp_path: Path) -> None:
-    async def main() -> None:
-        token = {**ACCOUNT_TOKEN, "requiredServiceAccountAnnotationKeys": ["role"]}
-        cloud = Cloud(tmp_path, tokenAttributes=token)
-        providers = cloud.providers(VirtualClock())
-        ((_, credential),) = await providers.places(POD, IMAGE)
-        assert credential.origin == Origin("a-1", "default", "app", is_account=True)
-        (asked,) = cloud.asked
-        assert (asked["serviceAccountToken"], asked["serviceAccountAnnotations"]) == ("token for cloud", {"role": "r"})
-        assert not await providers.places({**POD, "spec": {}}, IMAGE), "a static pod has no account"
-        cloud.responds(
-            {"cacheKeyType": "Image", "auth": {"a.cloud.test": {"username": "", "password": "token for cloud"}}}
-        )
-        assert not await providers.places(POD, "a.cloud.test/app"), "what is of one pod would be given to others"
-
-    asyncio.run(main())
+async def test_provider_gets_the_service_account_token_and_requested_annotations(tmp_path: Path) -> None:
+    token = {**ACCOUNT_TOKEN, "requiredServiceAccountAnnotationKeys": ["role"]}
+    cloud = Cloud(tmp_path, tokenAttributes=token)
+    providers = cloud.providers(VirtualClock())
+    ((_, credential),) = await providers.places(POD, IMAGE)
+    assert credential.origin == Origin("a-1", "default", "app", is_account=True)
+    (asked,) = cloud.asked
+    assert (asked["serviceAccountToken"], asked["serviceAccountAnnotations"]) == ("token for cloud", {"role": "r"})
+    assert not await providers.places({**POD, "spec": {}}, IMAGE), "a static pod has no account"
+    cloud.responds({"cacheKeyType": "Image", "auth": {"a.cloud.test": {"username": "", "password": "token for cloud"}}})
+    assert not await providers.places(POD, "a.cloud.test/app"), "what is of one pod would be given to others"
 
 
 @pytest.mark.parametrize(
@@ -121,12 +113,12 @@ def test_provider_gets_the_service_account_token_and_requested_annotations(tmp_p
         ({"apiVersion": "v1"}, 0, "it responded with 'v1' instead of"),
     ],
 )
-def test_failing_provider_loses_only_its_own_credentials(
+async def test_failing_provider_loses_only_its_own_credentials(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, response: Object, code: int, why: str
 ) -> None:
     cloud = Cloud(tmp_path)
     cloud.responds(response, code)
-    assert asyncio.run(cloud.providers(VirtualClock()).places(POD, IMAGE)) == []
+    assert await cloud.providers(VirtualClock()).places(POD, IMAGE) == []
     assert f"credential provider cloud, for {IMAGE}: {why}" in caplog.text
 
 
@@ -152,30 +144,26 @@ def test_a_mistake_in_the_configuration_is_named(tmp_path: Path, provider: Objec
     assert f"providers[0].{why}" in str(caught.value)
 
 
-def test_registry_gets_the_providers_credentials(tmp_path: Path) -> None:
-    async def main() -> None:
-        cloud, clock, metrics = Cloud(tmp_path), VirtualClock(), AgentMetrics()
-        runtime = FakeRuntime(clock)
-        config = KubeletConfig(
-            node_name="n",
-            node_ips=("192.0.2.1",),
-            root_dir=tmp_path,
-            containerd=ContainerdConfig(root=tmp_path, state=tmp_path, cni_conf_dir=tmp_path),
-            credential_providers=cloud.file,
-            credential_programs=cloud.programs,
-        )
-        images = Images(runtime, clock, Accounts(), config, metrics)
-        await images.ensure(POD, f"{IMAGE}:1", "", lambda type_, reason, message: None)
-        assert runtime.done("pull_image") == [(f"{IMAGE}:1", "ann")]
-        reported = {family.name: family for family in metrics.families()}
-        assert [labels for labels, _ in reported["kubelet_credential_provider_plugin_duration"].read()] == [
-            {"plugin_name": "cloud"}
-        ]
-
-    asyncio.run(main())
+async def test_registry_gets_the_providers_credentials(tmp_path: Path) -> None:
+    cloud, clock, metrics = Cloud(tmp_path), VirtualClock(), AgentMetrics()
+    runtime = FakeRuntime(clock)
+    config = KubeletConfig(
+        node_name="n",
+        node_ips=("192.0.2.1",),
+        root_dir=tmp_path,
+        containerd=ContainerdConfig(root=tmp_path, state=tmp_path, cni_conf_dir=tmp_path),
+        credential_providers=cloud.file,
+        credential_programs=cloud.programs,
+    )
+    images = Images(runtime, clock, Accounts(), config, metrics)
+    await images.ensure(POD, f"{IMAGE}:1", "", lambda type_, reason, message: None)
+    assert runtime.done("pull_image") == [(f"{IMAGE}:1", "ann")]
+    reported = {family.name: family for family in metrics.families()}
+    assert [labels for labels, _ in reported["kubelet_credential_provider_plugin_duration"].read()] == [
+        {"plugin_name": "cloud"}
+    ]
 
 
-@pytest.mark.anyio
 async def test_a_provider_that_hangs_is_killed_and_counted(tmp_path, monkeypatch, caplog) -> None:
     clock, metrics, cloud = VirtualClock(), AgentMetrics(), Cloud(tmp_path)
     document = json.loads(cloud.file.read_text())

@@ -1,7 +1,5 @@
 """Wishes that only some runtimes can fulfil are either rejected, in upstream's words, or granted."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.kinds.core import EVENT, NODE
@@ -34,20 +32,17 @@ async def messages(node):
     return {event["message"] for event in (await node.client.list(EVENT, "default")).items}
 
 
-def test_user_namespace_pod_never_runs_with_host_users():
-    async def scenario():
-        async with fake_node() as node:
-            await node.create(pod_object(hostUsers=False))
-            assert node.runtime.sandbox_configs == []
-            reason = "can't set `spec.hostUsers: false`, runtime does not support user namespaces"
-            assert f"Failed to create pod sandbox: {reason}" in await messages(node)
-            node.runtime.state_of_health = ABLE
-            await node.advance(10)
-            (sandbox,) = node.runtime.sandbox_configs
-            (container,) = node.runtime.configs.values()
-            assert sandbox.namespaces.users == container.namespaces.users == UserRange(65536, 65536)
-
-    asyncio.run(scenario())
+async def test_user_namespace_pod_never_runs_with_host_users():
+    async with fake_node() as node:
+        await node.create(pod_object(hostUsers=False))
+        assert node.runtime.sandbox_configs == []
+        reason = "can't set `spec.hostUsers: false`, runtime does not support user namespaces"
+        assert f"Failed to create pod sandbox: {reason}" in await messages(node)
+        node.runtime.state_of_health = ABLE
+        await node.advance(10)
+        (sandbox,) = node.runtime.sandbox_configs
+        (container,) = node.runtime.configs.values()
+        assert sandbox.namespaces.users == container.namespaces.users == UserRange(65536, 65536)
 
 
 def test_each_pod_keeps_its_own_uid_range(tmp_path):
@@ -83,36 +78,30 @@ def test_recursive_read_only_if_possible():
     assert not is_recursively_read_only({"name": "d"}, supported=True)
 
 
-def test_container_waits_with_a_reason_until_the_runtime_supports_the_feature():
-    async def scenario():
-        mount = {"name": "d", "mountPath": "/data", "readOnly": True, "recursiveReadOnly": "Enabled"}
-        container = {"name": "main", "image": "app:1", "volumeMounts": [mount]}
-        async with fake_node() as node:
-            await node.create(pod_object(containers=[container], volumes=[{"name": "d", "emptyDir": {}}]))
-            waiting = (await node.container())["state"]["waiting"]
-            assert waiting["reason"] == "CreateContainerConfigError"
-            assert waiting["message"].endswith("but it is not supported by the runtime")
-            node.runtime.state_of_health = ABLE
-            await node.advance(10)
-            (config,) = node.runtime.configs.values()
-            assert next(m for m in config.mounts if m.container_path == "/data").recursive_read_only
-
-    asyncio.run(scenario())
+async def test_container_waits_with_a_reason_until_the_runtime_supports_the_feature():
+    mount = {"name": "d", "mountPath": "/data", "readOnly": True, "recursiveReadOnly": "Enabled"}
+    container = {"name": "main", "image": "app:1", "volumeMounts": [mount]}
+    async with fake_node() as node:
+        await node.create(pod_object(containers=[container], volumes=[{"name": "d", "emptyDir": {}}]))
+        waiting = (await node.container())["state"]["waiting"]
+        assert waiting["reason"] == "CreateContainerConfigError"
+        assert waiting["message"].endswith("but it is not supported by the runtime")
+        node.runtime.state_of_health = ABLE
+        await node.advance(10)
+        (config,) = node.runtime.configs.values()
+        assert next(m for m in config.mounts if m.container_path == "/data").recursive_read_only
 
 
-def test_node_reports_runtime_features():
-    async def scenario():
-        async with fake_node() as node:
-            assert "features" not in (await node.client.get(NODE, "node-a"))["status"]
-            node.runtime.state_of_health = ABLE
-            node.kubelet._registration.changed()
-            await node.settle()
-            status = (await node.client.get(NODE, "node-a"))["status"]
-            assert status["features"] == {"supplementalGroupsPolicy": True}
-            (handler,) = status["runtimeHandlers"]
-            assert handler["features"] == {"recursiveReadOnlyMounts": True, "userNamespaces": True}
-
-    asyncio.run(scenario())
+async def test_node_reports_runtime_features():
+    async with fake_node() as node:
+        assert "features" not in (await node.client.get(NODE, "node-a"))["status"]
+        node.runtime.state_of_health = ABLE
+        node.kubelet._registration.changed()
+        await node.settle()
+        status = (await node.client.get(NODE, "node-a"))["status"]
+        assert status["features"] == {"supplementalGroupsPolicy": True}
+        (handler,) = status["runtimeHandlers"]
+        assert handler["features"] == {"recursiveReadOnlyMounts": True, "userNamespaces": True}
 
 
 def test_features_are_read_from_the_runtimes_status():

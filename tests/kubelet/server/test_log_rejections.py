@@ -1,7 +1,5 @@
 """What `kubectl logs` says about a container that has no log."""
 
-import asyncio
-
 import pytest
 
 from kajitori.kit.http_messages import Failure
@@ -21,18 +19,15 @@ HELD = {"name": "main", "image": "app:1", "envFrom": [{"configMapRef": {"name": 
         ({}, "no such host", 2, "is waiting to start: trying and failing to pull image"),
     ],
 )
-def test_log_error_uses_the_reason_in_the_pod_status(spec, pull, after_s, said):
-    async def scenario():
-        async with fake_node() as node:
-            if pull:
-                node.runtime.reject["pull_image"] = pull
-                spec["containers"] = [{"name": "main", "image": "other:1"}]
-            await node.create(pod_object(**spec))
-            await node.advance(after_s)
-            await node.settle()
-            (worker,) = node.kubelet.workers.values()
-            with pytest.raises(Failure, match="main") as rejection:
-                log_record(worker, "main", previous=False)
-            assert rejection.value.message == f'container "main" in pod "web" {said}'
-
-    asyncio.run(scenario())
+async def test_log_error_uses_the_reason_in_the_pod_status(spec, pull, after_s, said):
+    async with fake_node() as node:
+        if pull:
+            node.runtime.reject["pull_image"] = pull
+            spec["containers"] = [{"name": "main", "image": "other:1"}]
+        await node.create(pod_object(**spec))
+        await node.advance(after_s)
+        await node.settle()
+        (worker,) = node.kubelet.workers.values()
+        with pytest.raises(Failure, match="main") as rejection:
+            log_record(worker, "main", previous=False)
+        assert rejection.value.message == f'container "main" in pod "web" {said}'

@@ -72,7 +72,7 @@ def test_since_returns_only_newer_lines(log):
     assert shown(log, since_s=parse_timestamp("2026-11-22T10:00:01Z")) == "two\nthree\n"
 
 
-def test_follow_streams_new_lines_and_survives_rotation(log):
+async def test_follow_streams_new_lines_and_survives_rotation(log):
     over = False
 
     async def follow():
@@ -100,7 +100,7 @@ def test_follow_streams_new_lines_and_survives_rotation(log):
         await task
         assert wakers == []
 
-    asyncio.run(asyncio.wait_for(follow(), 60))
+    await asyncio.wait_for(follow(), 60)
 
 
 def test_truncated_lines_are_omitted():

@@ -8,82 +8,67 @@ import pytest
 from kajitori.api.kinds.core import POD
 from kajitori.kit.http_messages import Failure
 from kajitori.kubelet.server.lookup import WAIT_MAX_S, Lookup
-from kajitori.testing.node import fake_node, pod_object
+from kajitori.testing.node import pod_object
 
 
-def scenario(scenario):
-    async def main():
-        async with fake_node() as node:
-            await scenario(node, Lookup(node.kubelet, node.clock))
-
-    asyncio.run(main())
+@pytest.fixture
+async def lookup(node):
+    return Lookup(node.kubelet, node.clock)
 
 
 @pytest.mark.parametrize("old_ends", [False, True])
-def test_pod_is_found_while_an_older_one_of_its_name_terminates(old_ends):
-    async def steps(node, lookup):
-        node.runtime.ignores_sigterm.add("main")
-        await node.create(pod_object())
-        old = node.runtime.running("main")
-        if old_ends:
-            # The worker of the old pod stays, because the runtime does not let go of the sandbox.
-            node.runtime.reject["stop_sandbox"] = "busy"
-        await node.client.delete(POD, "web", "default", grace_period_s=0)
-        await node.create(pod_object())
-        if old_ends:
-            node.runtime.exit(old.id, 137)
-            await node.settle()
-        assert (await node.pod())["status"]["phase"] == "Running"
-        assert len(node.kubelet.workers) == 2
-        shown = (await node.container())["containerID"]
-        found = await lookup.running("default", "web", "", "main")
-        assert f"containerd://{found.id}" == shown
-        assert (await lookup.sandbox("default", "web", "")).id == found.sandbox_id
-        assert (await lookup.worker("default", "web")).state.containers["main"][0].id == found.id
-
-    scenario(steps)
-
-
-def test_a_pod_is_found_as_soon_as_a_new_agent_responds():
-    async def steps(node, _):
-        await node.create(pod_object())
-        await node.stop()
-        # The runtime is not asked before the agent's server is.
-        node.runtime.reject["sandboxes"] = "still starting"
-        await node.start()
-        lookup = Lookup(node.kubelet, node.clock)
-        asked = [
-            asyncio.create_task(lookup.running("default", "web", "", "main")),
-            asyncio.create_task(lookup.sandbox("default", "web", "")),
-            asyncio.create_task(lookup.settled()),
-        ]
+async def test_pod_is_found_while_an_older_one_of_its_name_terminates(node, lookup, old_ends):
+    node.runtime.ignores_sigterm.add("main")
+    await node.create(pod_object())
+    old = node.runtime.running("main")
+    if old_ends:
+        # The worker of the old pod stays, because the runtime does not let go of the sandbox.
+        node.runtime.reject["stop_sandbox"] = "busy"
+    await node.client.delete(POD, "web", "default", grace_period_s=0)
+    await node.create(pod_object())
+    if old_ends:
+        node.runtime.exit(old.id, 137)
         await node.settle()
-        assert not any(task.done() for task in asked)
-        del node.runtime.reject["sandboxes"]
-        await node.advance(WAIT_MAX_S / 2)
-        container, sandbox, _ = [task.result() for task in asked]
-        assert container.sandbox_id == sandbox.id
-
-    scenario(steps)
-
-
-def test_a_container_that_does_not_run_is_rejected_with_the_reason(caplog):
-    async def steps(node, lookup):
-        node.runtime.ends_at_once["main"] = 3
-        await node.create(pod_object())
-        with caplog.at_level(logging.INFO), pytest.raises(Failure) as rejected:
-            await lookup.running("default", "web", "", "main")
-        assert rejected.value.message.startswith(
-            'container not found ("main"): it waits, CrashLoopBackOff: back-off 10s'
-        )
-        assert "(EXITED, run 1)" in caplog.text
-        with pytest.raises(Failure, match="container not found"):
-            await lookup.running("default", "web", "", "other")
-
-    scenario(steps)
+    assert (await node.pod())["status"]["phase"] == "Running"
+    assert len(node.kubelet.workers) == 2
+    shown = (await node.container())["containerID"]
+    found = await lookup.running("default", "web", "", "main")
+    assert f"containerd://{found.id}" == shown
+    assert (await lookup.sandbox("default", "web", "")).id == found.sandbox_id
+    assert (await lookup.worker("default", "web")).state.containers["main"][0].id == found.id
 
 
-@pytest.mark.anyio
+async def test_a_pod_is_found_as_soon_as_a_new_agent_responds(node):
+    await node.create(pod_object())
+    await node.stop()
+    # The runtime is not asked before the agent's server is.
+    node.runtime.reject["sandboxes"] = "still starting"
+    await node.start()
+    lookup = Lookup(node.kubelet, node.clock)
+    asked = [
+        asyncio.create_task(lookup.running("default", "web", "", "main")),
+        asyncio.create_task(lookup.sandbox("default", "web", "")),
+        asyncio.create_task(lookup.settled()),
+    ]
+    await node.settle()
+    assert not any(task.done() for task in asked)
+    del node.runtime.reject["sandboxes"]
+    await node.advance(WAIT_MAX_S / 2)
+    container, sandbox, _ = [task.result() for task in asked]
+    assert container.sandbox_id == sandbox.id
+
+
+async def test_a_container_that_does_not_run_is_rejected_with_the_reason(node, lookup, caplog):
+    node.runtime.ends_at_once["main"] = 3
+    await node.create(pod_object())
+    with caplog.at_level(logging.INFO), pytest.raises(Failure) as rejected:
+        await lookup.running("default", "web", "", "main")
+    assert rejected.value.message.startswith('container not found ("main"): it waits, CrashLoopBackOff: back-off 10s')
+    assert "(EXITED, run 1)" in caplog.text
+    with pytest.raises(Failure, match="container not found"):
+        await lookup.running("default", "web", "", "other")
+
+
 async def test_a_container_that_only_the_runtime_lists_yet_is_found_and_no_other_pods(node):
     await node.create(pod_object("other"))
     pod = await node.create(pod_object())

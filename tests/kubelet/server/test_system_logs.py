@@ -1,7 +1,5 @@
 """The machine's logs as the node's API shows them."""
 
-import asyncio
-
 import pytest
 
 from kajitori.kit.http_messages import Failure
@@ -28,7 +26,7 @@ def test_a_directory_has_a_slash_at_its_end(root):
     assert (moved.status, moved.headers["Location"]) == (301, "apt/")
 
 
-def test_log_file_is_served_unchanged(root):
+async def test_log_file_is_served_unchanged(root):
     async def read(file):
         found = []
         async for chunk in chunks(file):
@@ -38,10 +36,10 @@ def test_log_file_is_served_unchanged(root):
         return b"".join(found)
 
     with open_log(root, "/logs/a%20%3Cb%3E.log") as file:
-        assert asyncio.run(read(file)) == b"one\n"
+        assert await read(file) == b"one\n"
     (root / "long").write_bytes(b"x" * (CHUNK_BYTES + 1))
     with open_log(root, "/logs/long") as file:
-        assert len(asyncio.run(read(file))) == CHUNK_BYTES + 1
+        assert len(await read(file)) == CHUNK_BYTES + 1
 
 
 @pytest.mark.parametrize("path", ["/logs/../secret", "/logs/apt/../../secret", "/logs/%2e%2e/secret", "/logs/none"])

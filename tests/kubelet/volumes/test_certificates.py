@@ -1,6 +1,5 @@
 """Projected trust bundles and pod certificates, with a node's permissions on a complete API server."""
 
-import asyncio
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
@@ -85,85 +84,69 @@ async def begin(node):
     ("key_type", "version"),
     [("ED25519", "1.36"), ("ECDSAP521", "1.36"), ("ECDSAP256", "1.35"), ("RSA3072", "1.35")],
 )
-def test_the_files_have_the_issued_certificate_and_its_key(key_type, version):
-    async def scenario():
-        async with node_with(pod_certificate(key_type, userAnnotations={"example.com/a": "b"}), version) as node:
-            await begin(node)
-            request = await node.decide()
-            assert request["spec"]["unverifiedUserAnnotations"] == {"example.com/a": "b"}
-            assert bool(request["spec"].get("stubPKCS10Request")) == (version == "1.36")
-            files = await node.files()
-            assert files["both"] == files["key"] + files["chain"] and node.woken
-            key = load_pem_private_key(files["key"], None, unsafe_skip_rsa_key_validation=True)
-            assert x509.load_pem_x509_certificate(files["chain"]).public_key() == key.public_key()
-
-    asyncio.run(scenario())
+async def test_the_files_have_the_issued_certificate_and_its_key(key_type, version):
+    async with node_with(pod_certificate(key_type, userAnnotations={"example.com/a": "b"}), version) as node:
+        await begin(node)
+        request = await node.decide()
+        assert request["spec"]["unverifiedUserAnnotations"] == {"example.com/a": "b"}
+        assert bool(request["spec"].get("stubPKCS10Request")) == (version == "1.36")
+        files = await node.files()
+        assert files["both"] == files["key"] + files["chain"] and node.woken
+        key = load_pem_private_key(files["key"], None, unsafe_skip_rsa_key_validation=True)
+        assert x509.load_pem_x509_certificate(files["chain"]).public_key() == key.public_key()
 
 
-def test_a_certificate_stays_until_a_late_signer_refreshes_it():
-    async def scenario():
-        async with node_with(pod_certificate()) as node:
-            await begin(node)
-            await node.decide()
-            first = await node.files()
-            await node.cluster.advance(minutes=29)
-            assert await node.pending() == []
-            await node.cluster.advance(minutes=32)  # the cleaner deletes a request, and the node makes another
-            assert await node.files() == first
-            assert node.events == ["CertificateOverdueForRefresh", "CertificateExpired"]
-            await node.decide()
-            assert (await node.files())["key"] != first["key"]
-            node.forget()
-            await node.cluster.advance(minutes=40)
-            assert await node.pending() == [] and len(node.events) == 2
-
-    asyncio.run(scenario())
+async def test_a_certificate_stays_until_a_late_signer_refreshes_it():
+    async with node_with(pod_certificate()) as node:
+        await begin(node)
+        await node.decide()
+        first = await node.files()
+        await node.cluster.advance(minutes=29)
+        assert await node.pending() == []
+        await node.cluster.advance(minutes=32)  # the cleaner deletes a request, and the node makes another
+        assert await node.files() == first
+        assert node.events == ["CertificateOverdueForRefresh", "CertificateExpired"]
+        await node.decide()
+        assert (await node.files())["key"] != first["key"]
+        node.forget()
+        await node.cluster.advance(minutes=40)
+        assert await node.pending() == [] and len(node.events) == 2
 
 
-def test_a_denial_is_final():
-    async def scenario():
-        async with node_with(pod_certificate()) as node:
-            await begin(node)
-            await node.decide(lambda request, now_s: decision("Denied", now_s))
-            await node.cluster.advance(minutes=20)
-            with pytest.raises(MissingPart, match='permanently denied: reason="Test"'):
-                await node.files()
-            assert node.events == ["Denied"] and await node.pending() == []
-
-    asyncio.run(scenario())
+async def test_a_denial_is_final():
+    async with node_with(pod_certificate()) as node:
+        await begin(node)
+        await node.decide(lambda request, now_s: decision("Denied", now_s))
+        await node.cluster.advance(minutes=20)
+        with pytest.raises(MissingPart, match='permanently denied: reason="Test"'):
+            await node.files()
+        assert node.events == ["Denied"] and await node.pending() == []
 
 
-def test_a_file_follows_the_selected_bundles_and_has_each_certificate_once():
+async def test_a_file_follows_the_selected_bundles_and_has_each_certificate_once():
     source = {"signerName": SIGNER, "labelSelector": {"matchLabels": {"live": "yes"}}, "path": "ca"}
     one, two, other = map(certificate, ("one", "two", "other"))
 
-    async def scenario():
-        async with node_with({"clusterTrustBundle": source}) as node:
-            client = node.cluster.client
-            await client.create(CLUSTER_TRUST_BUNDLE, bundle("unlabelled", other, SIGNER))
-            await client.create(CLUSTER_TRUST_BUNDLE, bundle("unsigned", other, live="yes"))
-            with pytest.raises(MissingPart, match="matched zero ClusterTrustBundles"):
-                await node.files()
-            assert not node.woken
-            await client.create(CLUSTER_TRUST_BUNDLE, bundle("a", f"a comment\n{one}", SIGNER, live="yes"))
-            await node.cluster.advance(1)
-            assert node.woken and await node.files() == {"ca": one.encode()}
-            await client.create(CLUSTER_TRUST_BUNDLE, bundle("b", one + two, SIGNER, live="yes"))
-            await node.cluster.advance(1)
-            assert (await node.files())["ca"].decode() in (one + two, two + one)
-
-    asyncio.run(scenario())
+    async with node_with({"clusterTrustBundle": source}) as node:
+        client = node.cluster.client
+        await client.create(CLUSTER_TRUST_BUNDLE, bundle("unlabelled", other, SIGNER))
+        await client.create(CLUSTER_TRUST_BUNDLE, bundle("unsigned", other, live="yes"))
+        with pytest.raises(MissingPart, match="matched zero ClusterTrustBundles"):
+            await node.files()
+        assert not node.woken
+        await client.create(CLUSTER_TRUST_BUNDLE, bundle("a", f"a comment\n{one}", SIGNER, live="yes"))
+        await node.cluster.advance(1)
+        assert node.woken and await node.files() == {"ca": one.encode()}
+        await client.create(CLUSTER_TRUST_BUNDLE, bundle("b", one + two, SIGNER, live="yes"))
+        await node.cluster.advance(1)
+        assert (await node.files())["ca"].decode() in (one + two, two + one)
 
 
-def test_an_optional_bundle_that_is_missing_is_an_empty_file():
-    async def scenario():
-        async with node_with({"clusterTrustBundle": {"name": "a", "optional": True, "path": "ca"}}) as node:
-            assert await node.files() == {"ca": b""}
-
-    asyncio.run(scenario())
+async def test_an_optional_bundle_that_is_missing_is_an_empty_file():
+    async with node_with({"clusterTrustBundle": {"name": "a", "optional": True, "path": "ca"}}) as node:
+        assert await node.files() == {"ca": b""}
 
 
-@pytest.mark.anyio
 async def test_trust_bundles_are_watched_only_while_a_pod_needs_them():
     informer = Mock(synced=AsyncMock(), **{"list.return_value": []})
     cache = Mock(**{"informer.return_value": informer})
@@ -178,7 +161,6 @@ async def test_trust_bundles_are_watched_only_while_a_pod_needs_them():
             assert cache.informer.call_count == cache.drop.call_count == count
 
 
-@pytest.mark.anyio
 async def test_a_request_that_the_watch_never_shows_is_made_again_after_ten_minutes():
     async with node_with(pod_certificate()) as node:
         found = {"metadata": {"name": "a", "namespace": "n", "uid": "u"}}
@@ -195,7 +177,6 @@ async def test_a_request_that_the_watch_never_shows_is_made_again_after_ten_minu
         certificates.close()
 
 
-@pytest.mark.anyio
 async def test_a_request_that_cannot_be_created_is_reported_and_retried(monkeypatch):
     errors, make = [Disconnected("down")] * 9, pod_certificates._request
 

@@ -1,6 +1,5 @@
 """The directory of a local-path volume is created once."""
 
-import asyncio
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock
@@ -23,22 +22,18 @@ def provisioned(folder: Path) -> dict[str, Any]:
     return make_volume(claim, storage_class, {"metadata": {"name": "n1"}}, str(folder))
 
 
-def test_a_vanished_directory_is_not_created_again(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            cached = await plane.client.create(PERSISTENT_VOLUME, provisioned(tmp_path))
-            await create_directory(plane.client, cached)
-            assert (tmp_path / "pvc-1").stat().st_mode & 0o777 == 0o777
+async def test_a_vanished_directory_is_not_created_again(tmp_path: Path) -> None:
+    async with ControlPlane() as plane:
+        cached = await plane.client.create(PERSISTENT_VOLUME, provisioned(tmp_path))
+        await create_directory(plane.client, cached)
+        assert (tmp_path / "pvc-1").stat().st_mode & 0o777 == 0o777
+        require_directory(cached)
+        (tmp_path / "pvc-1").rmdir()
+        await create_directory(plane.client, cached)
+        with pytest.raises(MissingPart, match="pvc-1 is missing on this node"):
             require_directory(cached)
-            (tmp_path / "pvc-1").rmdir()
-            await create_directory(plane.client, cached)
-            with pytest.raises(MissingPart, match="pvc-1 is missing on this node"):
-                require_directory(cached)
-
-    asyncio.run(main())
 
 
-@pytest.mark.anyio
 async def test_filled_directory_appears_only_when_complete_and_is_never_filled_again(tmp_path: Path) -> None:
     async def fill(draft: Path) -> None:
         (draft / (name := next(attempts))).touch()

@@ -1,18 +1,8 @@
-"""Runs a test's scenario on a fake node with virtual time."""
+"""Helpers for tests on a fake node with virtual time."""
 
-import asyncio
 from dataclasses import replace
 
 from kajitori.api.kinds.core import EVENT
-from kajitori.testing.node import fake_node
-
-
-def scenario(scenario):
-    async def main():
-        async with fake_node() as node:
-            await scenario(node)
-
-    asyncio.run(main())
 
 
 def container(name="main", **fields):
