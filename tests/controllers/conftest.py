@@ -2,7 +2,8 @@
 
 import asyncio
 import copy
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager
 from typing import Any
 
 import orjson
@@ -347,25 +348,21 @@ class Loops:
     def now(self) -> str:
         return timestamp(self.clock.now())
 
-    def run(
-        self, controllers: list[Any], scenario: Callable[[], Awaitable[None]], settings: Settings | None = None
-    ) -> ControllerManager:
-        """Run the scenario while the controllers run; returns when both have ended."""
-
-        async def main() -> ControllerManager:
-            manager = ControllerManager(Judged(self.api), self.clock, controllers, settings=settings)
-            task = asyncio.ensure_future(manager.run())
-            await self.settle()
-            try:
-                await scenario()
-            finally:
-                task.cancel()
-                await asyncio.gather(task, return_exceptions=True)
-            events = (obj for (plural, _, _), obj in self.api.objects.items() if plural.startswith("events"))
-            assert {each.get("type") for each in events if "reason" in each} <= {"Normal", "Warning"}
-            return manager
-
-        return asyncio.run(main())
+    @asynccontextmanager
+    async def started(
+        self, controllers: list[Any], settings: Settings | None = None
+    ) -> AsyncIterator[ControllerManager]:
+        """Runs the controllers during the block, and then checks the types of their events."""
+        manager = ControllerManager(Judged(self.api), self.clock, controllers, settings=settings)
+        task = asyncio.ensure_future(manager.run())
+        await self.settle()
+        try:
+            yield manager
+        finally:
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
+        events = (obj for (plural, _, _), obj in self.api.objects.items() if plural.startswith("events"))
+        assert {each.get("type") for each in events if "reason" in each} <= {"Normal", "Warning"}
 
     async def settle(self, seconds: float = 1.0) -> None:
         """Wait until the controllers have finished their reactions."""

@@ -47,10 +47,10 @@ def counting(outcome: Callable[[], float | None] = lambda: None) -> tuple[list[C
 CONFIG = {"metadata": {"name": "c", "namespace": "default"}}
 
 
-def test_only_relevant_events_enqueue_the_key(loops: Any) -> None:
+async def test_only_relevant_events_enqueue_the_key(loops: Any) -> None:
     made, make = counting()
 
-    async def scenario() -> None:
+    async with loops.started([make]):
         loops.api.put(CONFIG_MAP, CONFIG)
         await loops.settle()
         loops.api.edit(CONFIG_MAP, "c", lambda c: c["metadata"].update(labels={"a": "b"}))
@@ -62,19 +62,15 @@ def test_only_relevant_events_enqueue_the_key(loops: Any) -> None:
         assert made[0].seen[-1][1] == ObjectKey("default", "c")
         assert len(made[0].seen) in (2, 3)
 
-    loops.run([make], scenario)
 
-
-def test_returned_delay_requeues_the_key(loops: Any) -> None:
+async def test_returned_delay_requeues_the_key(loops: Any) -> None:
     made, make = counting(lambda: 60.0)
 
-    async def scenario() -> None:
+    async with loops.started([make]):
         loops.api.put(CONFIG_MAP, CONFIG)
         await loops.settle(150)
         moments = [at for at, _ in made[0].seen]
         assert [round(b - a) for a, b in pairwise(moments)] == [60, 60]
-
-    loops.run([make], scenario)
 
 
 @pytest.mark.parametrize(
@@ -85,7 +81,7 @@ def test_returned_delay_requeues_the_key(loops: Any) -> None:
         (RuntimeError("a defect"), logging.ERROR),
     ],
 )
-def test_failures_back_off_and_are_logged_by_kind(
+async def test_failures_back_off_and_are_logged_by_kind(
     loops: Any, caplog: pytest.LogCaptureFixture, error: Exception, level: int | None
 ) -> None:
     def fail() -> float | None:
@@ -93,25 +89,24 @@ def test_failures_back_off_and_are_logged_by_kind(
 
     made, make = counting(fail)
 
-    async def scenario() -> None:
-        loops.api.put(CONFIG_MAP, CONFIG)
-        await loops.settle(200)
-        moments = [at for at, _ in made[0].seen]
-        gaps = [b - a for a, b in pairwise(moments)]
-        assert gaps[0] < 0.01 and max(gaps) <= 60.01 and len(moments) < 20
-
     with caplog.at_level(logging.INFO):
-        loops.run([make], scenario)
+        async with loops.started([make]):
+            loops.api.put(CONFIG_MAP, CONFIG)
+            await loops.settle(200)
+            moments = [at for at, _ in made[0].seen]
+            gaps = [b - a for a, b in pairwise(moments)]
+            assert gaps[0] < 0.01 and max(gaps) <= 60.01 and len(moments) < 20
+
     found = [record for record in caplog.records if record.name == "kajitori.controllers"]
     assert {record.levelno for record in found} == ({level} if level else set())
     assert all("default/c" in record.getMessage() for record in found)
 
 
-def test_a_stale_cache_never_doubles_creations(loops: Any) -> None:
+async def test_a_stale_cache_never_doubles_creations(loops: Any) -> None:
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": []}}
     spec = {"replicas": 3, "selector": {"matchLabels": {"a": "b"}}, "template": template}
 
-    async def scenario() -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.hold(POD)
         loops.api.put(REPLICA_SET, {"metadata": {"name": "web", "namespace": "default"}, "spec": spec})
         await loops.settle(1)
@@ -123,10 +118,8 @@ def test_a_stale_cache_never_doubles_creations(loops: Any) -> None:
         await loops.settle(1)
         assert len(loops.api.all(POD)) == 3
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_batches_double_until_one_fails() -> None:
+async def test_batches_double_until_one_fails() -> None:
     sizes: list[int] = []
 
     async def act(index: int) -> None:
@@ -134,12 +127,12 @@ def test_batches_double_until_one_fails() -> None:
         if index == 5:
             raise ServiceUnavailable("full")
 
-    done, error = asyncio.run(in_growing_batches(20, act))
+    done, error = await in_growing_batches(20, act)
     assert (done, sizes, str(error)) == (6, list(range(7)), "full")
-    assert asyncio.run(in_growing_batches(0, act)) == (0, None)
+    assert await in_growing_batches(0, act) == (0, None)
 
 
-def test_controllers_wait_for_leadership_with_warm_caches(loops: Any) -> None:
+async def test_controllers_wait_for_leadership_with_warm_caches(loops: Any) -> None:
     made, make = counting()
     won = asyncio.Event()
 
@@ -147,22 +140,19 @@ def test_controllers_wait_for_leadership_with_warm_caches(loops: Any) -> None:
         await won.wait()
         await work()
 
-    async def main() -> None:
-        manager = ControllerManager(loops.api, loops.clock, [make], lead=lead)
-        task = asyncio.ensure_future(manager.run())
-        loops.api.put(CONFIG_MAP, CONFIG)
-        await loops.settle()
-        assert made[0].seen == [] and len(made[0].context.informer(CONFIG_MAP).list()) == 1
-        won.set()
-        await loops.settle()
-        assert len(made[0].seen) == 1
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
-
-    asyncio.run(main())
+    manager = ControllerManager(loops.api, loops.clock, [make], lead=lead)
+    task = asyncio.ensure_future(manager.run())
+    loops.api.put(CONFIG_MAP, CONFIG)
+    await loops.settle()
+    assert made[0].seen == [] and len(made[0].context.informer(CONFIG_MAP).list()) == 1
+    won.set()
+    await loops.settle()
+    assert len(made[0].seen) == 1
+    task.cancel()
+    await asyncio.gather(task, return_exceptions=True)
 
 
-def test_regained_leadership_reconciles_everything(loops: Any) -> None:
+async def test_regained_leadership_reconciles_everything(loops: Any) -> None:
     made, make = counting()
     lost = asyncio.Event()
 
@@ -174,27 +164,24 @@ def test_regained_leadership_reconciles_everything(loops: Any) -> None:
         await loops.clock.sleep(60)
         await work()
 
-    async def main() -> None:
-        manager = ControllerManager(loops.api, loops.clock, [make], lead=lead)
-        task = asyncio.ensure_future(manager.run())
-        loops.api.put(CONFIG_MAP, CONFIG)
-        await loops.settle()
-        assert len(made[0].seen) == 1
-        lost.set()
-        await loops.settle()
-        loops.api.put(CONFIG_MAP, {**CONFIG, "data": {"changed": "while another leads"}})
-        await loops.settle()
-        assert len(made[0].seen) == 1
-        await loops.clock.advance(60)
-        await loops.settle()
-        assert len(made[0].seen) == 2
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
-
-    asyncio.run(main())
+    manager = ControllerManager(loops.api, loops.clock, [make], lead=lead)
+    task = asyncio.ensure_future(manager.run())
+    loops.api.put(CONFIG_MAP, CONFIG)
+    await loops.settle()
+    assert len(made[0].seen) == 1
+    lost.set()
+    await loops.settle()
+    loops.api.put(CONFIG_MAP, {**CONFIG, "data": {"changed": "while another leads"}})
+    await loops.settle()
+    assert len(made[0].seen) == 1
+    await loops.clock.advance(60)
+    await loops.settle()
+    assert len(made[0].seen) == 2
+    task.cancel()
+    await asyncio.gather(task, return_exceptions=True)
 
 
-def test_stopping_manager_releases_the_lease(loops: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_stopping_manager_releases_the_lease(loops: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     given_back: list[bool] = []
 
     async def lead(work: Callable[[], Awaitable[None]]) -> None:
@@ -204,15 +191,12 @@ def test_stopping_manager_releases_the_lease(loops: Any, monkeypatch: pytest.Mon
             await loops.clock.sleep(0.1)
             given_back.append(True)
 
-    async def main() -> None:
-        manager = ControllerManager(loops.api, loops.clock, [], lead=lead)
-        monkeypatch.setattr(manager.cache, "run", asyncio.Event().wait)  # ends at once on request
-        monkeypatch.setattr(manager, "_run_loops", asyncio.Event().wait)
-        task = asyncio.ensure_future(manager.run())
-        await loops.settle()
-        task.cancel()
-        await loops.clock.advance(1)
-        assert given_back == [True]
-        await asyncio.gather(task, return_exceptions=True)
-
-    asyncio.run(main())
+    manager = ControllerManager(loops.api, loops.clock, [], lead=lead)
+    monkeypatch.setattr(manager.cache, "run", asyncio.Event().wait)  # ends at once on request
+    monkeypatch.setattr(manager, "_run_loops", asyncio.Event().wait)
+    task = asyncio.ensure_future(manager.run())
+    await loops.settle()
+    task.cancel()
+    await loops.clock.advance(1)
+    assert given_back == [True]
+    await asyncio.gather(task, return_exceptions=True)

@@ -25,8 +25,8 @@ def staying(loops):
 
 
 @pytest.mark.parametrize("is_repaired", [False, True])
-def test_a_pod_stays_as_long_as_its_claim_tolerates_the_taint(loops, is_repaired):
-    async def scenario():
+async def test_a_pod_stays_as_long_as_its_claim_tolerates_the_taint(loops, is_repaired):
+    async with loops.started([DeviceTaintEvictionController]):
         run_on(loops, "healthy")
         run_on(loops, "intolerant")
         run_on(loops, "patient", [TOLERATION | {"tolerationSeconds": 60}])
@@ -41,5 +41,4 @@ def test_a_pod_stays_as_long_as_its_claim_tolerates_the_taint(loops, is_repaired
         await loops.settle(20)
         assert ("patient" in staying(loops)) is is_repaired
 
-    loops.run([DeviceTaintEvictionController], scenario)
     assert loops.api.list_disruptions() == {"DeletionByDeviceTaintManager"}

@@ -39,8 +39,8 @@ def why(loops: Any, name: str) -> str:
     return condition_of(loops.api.one(SERVICE, name), SERVED)["message"]
 
 
-def test_a_service_gets_the_addresses_of_all_machines(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_service_gets_the_addresses_of_all_machines(loops: Any) -> None:
+    async with loops.started([LoadBalancerController]):
         for name, machine in (("node-1", FIRST), ("node-2", FIRST), ("other", SECOND)):
             loops.api.put(NODE, node(name, machine))
         put_service(loops, "web")
@@ -53,11 +53,9 @@ def test_a_service_gets_the_addresses_of_all_machines(loops: Any) -> None:
         await loops.settle()
         assert given(loops, "web") == []
 
-    loops.run([LoadBalancerController], scenario)
 
-
-def test_addresses_set_by_another_controller_are_left_alone(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_addresses_set_by_another_controller_are_left_alone(loops: Any) -> None:
+    async with loops.started([LoadBalancerController]):
         loops.api.put(NODE, node("node-1", FIRST))
         put_service(loops, "classed", loadBalancerClass="example.com/lb")
         put_service(loops, "taken")
@@ -69,11 +67,9 @@ def test_addresses_set_by_another_controller_are_left_alone(loops: Any) -> None:
         assert not condition_of(loops.api.one(SERVICE, "taken"), SERVED)
         assert given(loops, "classed") == []
 
-    loops.run([LoadBalancerController], scenario)
 
-
-def test_a_port_belongs_to_one_service_and_the_next_one_waits_for_it(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_port_belongs_to_one_service_and_the_next_one_waits_for_it(loops: Any) -> None:
+    async with loops.started([LoadBalancerController]):
         loops.api.put(NODE, node("node-1", FIRST))
         put_service(loops, "old", created=1)
         put_service(loops, "new", created=2)
@@ -86,12 +82,11 @@ def test_a_port_belongs_to_one_service_and_the_next_one_waits_for_it(loops: Any)
         await loops.settle()
         assert given(loops, "new") == [FIRST]
 
-    loops.run([LoadBalancerController], scenario)
-
 
 @pytest.mark.parametrize(("port", "owner"), [(80, "the Ingress"), (22, "the machine's SSH"), (10250, "the kubelet")])
-def test_a_machine_keeps_its_own_ports(loops: Any, port: int, owner: str) -> None:
-    async def scenario() -> None:
+async def test_a_machine_keeps_its_own_ports(loops: Any, port: int, owner: str) -> None:
+    settings = Settings(control_plane_nodes=("node-1",), machine_ports={("TCP", 80): "the Ingress"})
+    async with loops.started([LoadBalancerController], settings=settings):
         loops.api.put(NODE, node("node-1", FIRST))
         put_service(loops, "web", port=port)
         await loops.settle()
@@ -101,12 +96,10 @@ def test_a_machine_keeps_its_own_ports(loops: Any, port: int, owner: str) -> Non
         await loops.settle()
         assert given(loops, "web") == ([SECOND] if port == 80 else []), "the Ingress is on one machine only"
 
-    settings = Settings(control_plane_nodes=("node-1",), machine_ports={("TCP", 80): "the Ingress"})
-    loops.run([LoadBalancerController], scenario, settings=settings)
 
-
-def test_every_server_keeps_the_port_of_its_api_server(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_every_server_keeps_the_port_of_its_api_server(loops: Any) -> None:
+    settings = Settings(control_plane_nodes=("node-1",), machine_ports={("TCP", 6443): "the API server"})
+    async with loops.started([LoadBalancerController], settings=settings):
         loops.api.put(NODE, node("node-1", FIRST))
         loops.api.put(NODE, node("server", SECOND, **{LABEL_ROLE_CONTROL_PLANE: ""}))
         loops.api.put(NODE, node("plain", "192.0.2.3"))
@@ -114,12 +107,9 @@ def test_every_server_keeps_the_port_of_its_api_server(loops: Any) -> None:
         await loops.settle()
         assert given(loops, "web") == ["192.0.2.3"]
 
-    settings = Settings(control_plane_nodes=("node-1",), machine_ports={("TCP", 6443): "the API server"})
-    loops.run([LoadBalancerController], scenario, settings=settings)
 
-
-def test_ingress_port_is_reserved_until_it_is_closed(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_ingress_port_is_reserved_until_it_is_closed(loops: Any) -> None:
+    async with loops.started([LoadBalancerController]):
         first = node("node-1", FIRST)
         first["metadata"]["annotations"]["kajitori.io/serves-ingress"] = "true"
         loops.api.put(NODE, first)
@@ -139,11 +129,9 @@ def test_ingress_port_is_reserved_until_it_is_closed(loops: Any) -> None:
         await loops.settle()
         assert given(loops, "wanted") == [FIRST]
 
-    loops.run([LoadBalancerController], scenario)
 
-
-def test_under_the_policy_local_only_machines_with_pods_count(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_under_the_policy_local_only_machines_with_pods_count(loops: Any) -> None:
+    async with loops.started([LoadBalancerController]):
         loops.api.put(NODE, node("node-1", FIRST))
         loops.api.put(NODE, node("other", SECOND))
         put_service(loops, "web", externalTrafficPolicy="Local")
@@ -158,8 +146,6 @@ def test_under_the_policy_local_only_machines_with_pods_count(loops: Any) -> Non
         loops.api.edit(ENDPOINT_SLICE, "web-1", lambda piece: piece.update(endpoints=[]))
         await loops.settle()
         assert given(loops, "web") == [SECOND], "it stays while the only pod starts anew"
-
-    loops.run([LoadBalancerController], scenario)
 
 
 def test_machines_that_cannot_be_reached_are_left_out_while_there_are_others() -> None:
@@ -178,8 +164,8 @@ def test_a_node_with_a_strange_address_leaves_the_others_alone() -> None:
     assert [machine.address for machine in machines([strange, good])] == [FIRST, SECOND]
 
 
-def test_a_service_of_both_families_gets_addresses_of_both(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_service_of_both_families_gets_addresses_of_both(loops: Any) -> None:
+    async with loops.started([LoadBalancerController]):
         loops.api.put(NODE, node("node-1", f"{FIRST},2001:db8::1"))
         joined = node("other", SECOND, ip=SECOND)
         joined["status"]["addresses"].append({"type": "InternalIP", "address": "2001:db8::2"})
@@ -189,8 +175,6 @@ def test_a_service_of_both_families_gets_addresses_of_both(loops: Any) -> None:
         await loops.settle()
         assert given(loops, "both") == ["2001:db8::1", "2001:db8::2", FIRST, SECOND]
         assert given(loops, "four") == [FIRST, SECOND]
-
-    loops.run([LoadBalancerController], scenario)
 
 
 PUBLIC = "198.41.0.1"
@@ -209,10 +193,10 @@ CLOUD = "service.beta.kubernetes.io/"
         ({}, {f"{CLOUD}azure-allowed-ip-ranges": "10.0.0.0/8"}, [], "UnsupportedAnnotation"),
     ],
 )
-def test_requested_ip_is_honored_or_reported(
+async def test_requested_ip_is_honored_or_reported(
     loops: Any, spec: dict[str, str], annotations: dict[str, str], addresses: list[str], event: str
 ) -> None:
-    async def scenario() -> None:
+    async with loops.started([LoadBalancerController]):
         put_service(loops, "web", **spec)
         loops.api.edit(SERVICE, "web", lambda service: service["metadata"].update(annotations=annotations))
         for number, address in enumerate((FIRST, SECOND, PUBLIC)):
@@ -220,8 +204,6 @@ def test_requested_ip_is_honored_or_reported(
         await loops.settle()
         assert given(loops, "web") == addresses
         assert [event in each for each in loops.api.events()] == ([True] if event else [])
-
-    loops.run([LoadBalancerController], scenario)
 
 
 def test_every_field_of_a_service_has_a_class_in_the_manual() -> None:

@@ -21,7 +21,7 @@ def workload(**spec: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("late_s", [3, 60])
-def test_lost_create_response_does_not_duplicate_a_pod(loops: Any, late_s: float) -> None:
+async def test_lost_create_response_does_not_duplicate_a_pod(loops: Any, late_s: float) -> None:
     create, lost = loops.api.create, []
 
     async def hangs_up(resource: Any, obj: Any, namespace: Any = None, **more: Any) -> Any:
@@ -31,7 +31,7 @@ def test_lost_create_response_does_not_duplicate_a_pod(loops: Any, late_s: float
             raise Disconnected("hung up")
         return made
 
-    async def scenario() -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.create = hangs_up
         loops.api.hold(POD)
         loops.api.put(REPLICA_SET, workload(replicas=2))
@@ -41,8 +41,6 @@ def test_lost_create_response_does_not_duplicate_a_pod(loops: Any, late_s: float
         await loops.settle(5)
         assert len(loops.api.all(POD)) == 2
         assert not any(call[:2] == ("delete", "pods") for call in loops.api.calls)
-
-    loops.run([ReplicaSetController], scenario)
 
 
 @pytest.mark.parametrize("outage_s", [0, 12, 45])
@@ -54,7 +52,7 @@ def test_lost_create_response_does_not_duplicate_a_pod(loops: Any, late_s: float
     ],
     ids=["equal labels", "a label per pod"],
 )
-def test_creations_that_fail_together_share_their_lists(
+async def test_creations_that_fail_together_share_their_lists(
     loops: Any, controller: Any, kind: Any, spec: Any, outage_s: float
 ) -> None:
     create, list_objects, numbers, listed = loops.api.create, loops.api.list, count(1), []
@@ -78,7 +76,7 @@ def test_creations_that_fail_together_share_their_lists(
         listed.append(len(found.items))
         return found
 
-    async def scenario() -> None:
+    async with loops.started([controller]):
         await loops.settle()
         loops.api.create, loops.api.list = crashes, lists
         loops.api.put(kind, workload(**spec))
@@ -88,5 +86,3 @@ def test_creations_that_fail_together_share_their_lists(
         await loops.settle(30)
         assert len(listed) <= 2 and listed[-1] == 63
         assert [call[:2] for call in loops.api.calls].count(("create", "pods")) == 70
-
-    loops.run([controller], scenario)

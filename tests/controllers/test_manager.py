@@ -72,10 +72,17 @@ class Broken(Steady):
         await super().run()
 
 
-def test_failing_controller_restarts_with_backoff_and_others_continue(loops: Any) -> None:
+async def test_failing_controller_restarts_with_backoff_and_others_continue(loops: Any) -> None:
     found: dict[str, Steady] = {}
 
-    async def scenario() -> None:
+    def remembered(kind: Any) -> Any:
+        def make(context: Any) -> Any:
+            found[kind.name] = kind(context)
+            return found[kind.name]
+
+        return make
+
+    async with loops.started([remembered(Steady), remembered(Broken)]) as manager:
         loops.api.put(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
         await loops.settle(1)
         assert found["steady"].seen == ["a"]
@@ -85,14 +92,6 @@ def test_failing_controller_restarts_with_backoff_and_others_continue(loops: Any
         await loops.settle(5)
         assert found["broken"].seen == ["a"]
 
-    def remembered(kind: Any) -> Any:
-        def make(context: Any) -> Any:
-            found[kind.name] = kind(context)
-            return found[kind.name]
-
-        return make
-
-    manager = loops.run([remembered(Steady), remembered(Broken)], scenario)
     assert manager.trouble("broken") == ""
 
 
@@ -103,7 +102,7 @@ class Reader(Steady):
         return (own(SECRET),)
 
 
-def test_unserved_kind_blocks_only_controllers_that_need_it(loops: Any) -> None:
+async def test_unserved_kind_blocks_only_controllers_that_need_it(loops: Any) -> None:
     def reject(verb: str, resource: Any, _: Any) -> None:
         if resource is SECRET and verb == "list":
             raise NotFound("the server could not find the requested resource")
@@ -115,18 +114,17 @@ def test_unserved_kind_blocks_only_controllers_that_need_it(loops: Any) -> None:
         async def reconcile(self, key: Any) -> None:
             seen.append(key.name)
 
-    async def scenario() -> None:
+    loops.api.reject = reject
+    async with loops.started([Watched, Reader]) as manager:
         loops.api.put(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
         await loops.settle(60)
         assert seen == ["a"]
 
-    loops.api.reject = reject
-    manager = loops.run([Watched, Reader], scenario)
     troubles.append(manager.trouble("reader"))
     assert troubles == ["is waiting for the initial list of secrets"]
 
 
-def test_the_number_of_workers_can_be_set(loops: Any) -> None:
+async def test_the_number_of_workers_can_be_set(loops: Any) -> None:
     busy: list[int] = [0, 0]
 
     class Slow(Steady):
@@ -138,13 +136,11 @@ def test_the_number_of_workers_can_be_set(loops: Any) -> None:
             await self.clock.sleep(1)
             busy[0] -= 1
 
-    async def scenario() -> None:
+    async with loops.started([Slow], Settings(workers={"slow": 2})):
         for number in range(9):
             loops.api.put(CONFIG_MAP, {"metadata": {"name": f"c{number}", "namespace": "default"}})
         await loops.settle(10)
         assert busy == [0, 2]
-
-    loops.run([Slow], scenario, Settings(workers={"slow": 2}))
 
 
 def test_every_controller_has_queue_metrics(loops: Any) -> None:
@@ -154,13 +150,11 @@ def test_every_controller_has_queue_metrics(loops: Any) -> None:
 
 
 @pytest.mark.parametrize("kind", [DiscoveryController, RootCAPublisher])
-def test_controller_rests_while_nothing_relevant_changes(loops: Any, monkeypatch: Any, kind: Any) -> None:
-    async def scenario() -> None:
+async def test_controller_rests_while_nothing_relevant_changes(loops: Any, monkeypatch: Any, kind: Any) -> None:
+    async with loops.started([kind]):
         loops.api.put(NAMESPACE, {"metadata": {"name": "team"}, "status": {"phase": "Active"}})
         await loops.settle()
         monkeypatch.setattr(kind, "reconcile", reconcile := AsyncMock(return_value=None))
         loops.api.edit(NAMESPACE, "team", lambda namespace: namespace["metadata"].update(labels={"a": "b"}))
         await loops.settle(30)
         reconcile.assert_not_called()
-
-    loops.run([kind], scenario)

@@ -31,10 +31,10 @@ def test_conditions_list_remaining_content_and_finalizers() -> None:
     assert [c["status"] for c in conditions_of(Leftovers())] == ["False"] * 5
 
 
-def test_pods_go_first_then_the_rest_then_the_namespace(loops: Any) -> None:
+async def test_pods_go_first_then_the_rest_then_the_namespace(loops: Any) -> None:
     loops.api.kinds = [POD, SECRET, CONFIG_MAP]
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         put_namespace(loops)
         loops.api.put(POD, {**make("slow"), "spec": {"nodeName": "n"}})
         loops.api.put(SECRET, make("password"))
@@ -52,13 +52,11 @@ def test_pods_go_first_then_the_rest_then_the_namespace(loops: Any) -> None:
         await loops.settle()
         assert loops.api.all(SECRET) == loops.api.all(NAMESPACE) == []
 
-    loops.run(LOOPS, scenario)
 
-
-def test_empty_namespace_is_deleted_immediately(loops: Any) -> None:
+async def test_empty_namespace_is_deleted_immediately(loops: Any) -> None:
     loops.api.kinds = [SERVICE_ACCOUNT, CONFIG_MAP]
 
-    async def scenario() -> None:
+    async with loops.started([*LOOPS, ServiceAccountController, RootCAPublisher], settings=Settings(root_ca_pem="PEM")):
         put_namespace(loops)
         await loops.settle()
         assert loops.api.all(CONFIG_MAP)
@@ -66,13 +64,11 @@ def test_empty_namespace_is_deleted_immediately(loops: Any) -> None:
         await loops.settle()
         assert loops.api.all(CONFIG_MAP) == loops.api.all(NAMESPACE) == []
 
-    loops.run([*LOOPS, ServiceAccountController, RootCAPublisher], scenario, settings=Settings(root_ca_pem="PEM"))
 
-
-def test_a_finalizer_holds_the_namespace_and_is_named(loops: Any) -> None:
+async def test_a_finalizer_holds_the_namespace_and_is_named(loops: Any) -> None:
     loops.api.kinds = [SECRET]
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         put_namespace(loops)
         loops.api.put(SECRET, make("held", finalizers=["example.com/wait"]))
         await loops.settle()
@@ -84,11 +80,9 @@ def test_a_finalizer_holds_the_namespace_and_is_named(loops: Any) -> None:
         await loops.settle()
         assert loops.api.all(NAMESPACE) == []
 
-    loops.run(LOOPS, scenario)
 
-
-def test_a_namespace_begins_with_its_service_account_and_root_certificate(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_namespace_begins_with_its_service_account_and_root_certificate(loops: Any) -> None:
+    async with loops.started([ServiceAccountController, RootCAPublisher], Settings(root_ca_pem="PEM")):
         put_namespace(loops)
         await loops.settle()
         assert loops.api.one(CONFIG_MAP, "kube-root-ca.crt", "team")["data"] == {"ca.crt": "PEM"}
@@ -102,5 +96,3 @@ def test_a_namespace_begins_with_its_service_account_and_root_certificate(loops:
         loops.api.remove(SERVICE_ACCOUNT, "default", "team")
         await loops.settle()
         assert loops.api.all(SERVICE_ACCOUNT) == []
-
-    loops.run([ServiceAccountController, RootCAPublisher], scenario, Settings(root_ca_pem="PEM"))

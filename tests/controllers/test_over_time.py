@@ -1,6 +1,7 @@
 """A whole cluster across clock steps, changed gates and CRDs that come and go."""
 
 import asyncio
+from contextlib import asynccontextmanager
 from unittest.mock import AsyncMock
 
 import pytest
@@ -28,12 +29,10 @@ spec:
 CONTAINERS = [{"name": "c", "image": "web:1"}]
 
 
-def run(scenario, gates=""):
-    async def main():
-        async with simulated_cluster(1, feature_gates=gates) as cluster:
-            await scenario(cluster)
-
-    asyncio.run(main())
+@asynccontextmanager
+async def one_node_cluster(gates=""):
+    async with simulated_cluster(1, feature_gates=gates) as cluster:
+        yield cluster
 
 
 def make(api_version, kind, name, **fields):
@@ -45,8 +44,8 @@ async def names(cluster, resource):
 
 
 @pytest.mark.parametrize(("step_hours", "is_due"), [(25, True), (0.5, False), (-25, False)])
-def test_what_is_due_after_a_clock_step_happens_within_a_minute(step_hours, is_due):
-    async def scenario(cluster):
+async def test_what_is_due_after_a_clock_step_happens_within_a_minute(step_hours, is_due):
+    async with one_node_cluster() as cluster:
         job = {"template": {"spec": {"restartPolicy": "Never", "containers": CONTAINERS, "nodeSelector": {"a": "b"}}}}
         await cluster.apply(
             [
@@ -69,12 +68,10 @@ def test_what_is_due_after_a_clock_step_happens_within_a_minute(step_hours, is_d
         assert ("old" not in await names(cluster, EVENT)) == is_due
         assert condition_of(await cluster.client.get(POD, "bystander", "default"), "Ready")["status"] == "True"
 
-    run(scenario)
-
 
 @pytest.mark.parametrize("strategy", ["RollingUpdate", "Recreate"])
-def test_field_of_a_disabled_gate_causes_one_replica_set_per_rollout(strategy, monkeypatch):
-    async def scenario(cluster):
+async def test_field_of_a_disabled_gate_causes_one_replica_set_per_rollout(strategy, monkeypatch):
+    async with one_node_cluster("HostnameOverride=false") as cluster:
         template = {"metadata": {"labels": {"a": "b"}}, "spec": {"hostnameOverride": "x", "containers": CONTAINERS}}
         spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template, "strategy": {"type": strategy}}
         with monkeypatch.context() as gate_on:
@@ -90,11 +87,9 @@ def test_field_of_a_disabled_gate_causes_one_replica_set_per_rollout(strategy, m
             assert condition_of(deployment, "Progressing")["reason"] == "NewReplicaSetAvailable"
         assert "ReplicaSetTemplateChanged" in {event["reason"] for event in (await cluster.client.list(EVENT)).items}
 
-    run(scenario, "HostnameOverride=false")
 
-
-def test_quota_and_garbage_collection_follow_a_returning_crd_without_full_discovery(monkeypatch):
-    async def scenario(cluster):
+async def test_quota_and_garbage_collection_follow_a_returning_crd_without_full_discovery(monkeypatch):
+    async with one_node_cluster() as cluster:
         full_discovery = AsyncMock(wraps=kinds.discover)
         monkeypatch.setattr(kinds, "discover", full_discovery)
         await cluster.apply([make("v1", "ResourceQuota", "q", spec={"hard": {"count/widgets.example.com": "1"}})])
@@ -118,14 +113,13 @@ def test_quota_and_garbage_collection_follow_a_returning_crd_without_full_discov
             await cluster.advance(40)
             assert await names(cluster, POD) == []
 
-    run(scenario)
 
-
-def test_metrics_queries_share_a_measurement_until_it_is_outdated(monkeypatch):
+async def test_metrics_queries_share_a_measurement_until_it_is_outdated(monkeypatch):
     measured, summary_of = [], SimulatedKubelets.summary_of
     monkeypatch.setattr(SimulatedKubelets, "summary_of", lambda *given: measured.append(given) or summary_of(*given))
 
-    async def scenario(cluster):
+    async with one_node_cluster() as cluster:
+
         async def query():
             return (await cluster.client.raw("GET", "/apis/metrics.k8s.io/v1beta1/pods"))[2].count(b'"window"')
 
@@ -137,5 +131,3 @@ def test_metrics_queries_share_a_measurement_until_it_is_outdated(monkeypatch):
         await cluster.advance(15)
         await query()
         assert len(measured) == 3
-
-    run(scenario)

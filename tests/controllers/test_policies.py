@@ -65,8 +65,8 @@ def make_budget(**spec: Any) -> dict[str, Any]:
         ),
     ],
 )
-def test_allowed_disruptions(loops: Any, spec: dict[str, Any], ready: int, expected: dict[str, int]) -> None:
-    async def scenario() -> None:
+async def test_allowed_disruptions(loops: Any, spec: dict[str, Any], ready: int, expected: dict[str, int]) -> None:
+    async with loops.started([DisruptionController]):
         reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d", "uid": "d", "controller": True}
         loops.api.put(
             DEPLOYMENT, {"metadata": {"name": "d", "namespace": "default", "uid": "d"}, "spec": {"replicas": 5}}
@@ -81,12 +81,12 @@ def test_allowed_disruptions(loops: Any, spec: dict[str, Any], ready: int, expec
         status = loops.api.one(POD_DISRUPTION_BUDGET, "b")["status"]
         assert {key: status[key] for key in expected} == expected
 
-    loops.run([DisruptionController], scenario)
-
 
 @pytest.mark.parametrize(("uid", "allowed"), [("web", 1), ("recreated", 0)])
-def test_budget_ignores_a_custom_owner_of_the_same_name(loops: Any, uid: str, allowed: int) -> None:
-    async def scenario() -> None:
+async def test_budget_ignores_a_custom_owner_of_the_same_name(loops: Any, uid: str, allowed: int) -> None:
+    widget = Resource(group="example.com", version="v1", kind="Widget", plural="widgets")
+    loops.api.kinds = [widget]
+    async with loops.started([DiscoveryController, DisruptionController]):
         loops.api.put(
             widget, {"metadata": {"name": "web", "namespace": "default", "uid": uid}, "spec": {"replicas": 1}}
         )
@@ -97,13 +97,9 @@ def test_budget_ignores_a_custom_owner_of_the_same_name(loops: Any, uid: str, al
         await loops.settle()
         assert loops.api.one(POD_DISRUPTION_BUDGET, "b")["status"]["disruptionsAllowed"] == allowed
 
-    widget = Resource(group="example.com", version="v1", kind="Widget", plural="widgets")
-    loops.api.kinds = [widget]
-    loops.run([DiscoveryController, DisruptionController], scenario)
 
-
-def test_a_granted_eviction_lapses_when_nothing_is_deleted(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_granted_eviction_lapses_when_nothing_is_deleted(loops: Any) -> None:
+    async with loops.started([DisruptionController]):
         for name in ("a", "b"):
             loops.api.put(POD, make_pod(name))
         budget = make_budget(minAvailable=1) | {"status": {"disruptedPods": {"a": timestamp(loops.clock.now())}}}
@@ -114,7 +110,6 @@ def test_a_granted_eviction_lapses_when_nothing_is_deleted(loops: Any) -> None:
         status = loops.api.one(POD_DISRUPTION_BUDGET, "b")["status"]
         assert status["disruptionsAllowed"] == 1 and "disruptedPods" not in status
 
-    loops.run([DisruptionController], scenario)
     assert loops.api.list_warnings() == {"NotDeleted"}
 
 
@@ -123,8 +118,8 @@ def put_replica_set(loops: Any, replicas: int) -> None:
     loops.api.put(REPLICA_SET, {"metadata": meta, "spec": {"replicas": replicas}})
 
 
-def test_bare_pod_with_matching_labels_blocks_no_eviction(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_bare_pod_with_matching_labels_blocks_no_eviction(loops: Any) -> None:
+    async with loops.started([DisruptionController]):
         put_replica_set(loops, 3)
         for name in "abc":
             loops.api.put(POD, make_pod(name, "web"))
@@ -134,12 +129,11 @@ def test_bare_pod_with_matching_labels_blocks_no_eviction(loops: Any) -> None:
         status = loops.api.one(POD_DISRUPTION_BUDGET, "b")["status"]
         assert (status["expectedPods"], status["disruptionsAllowed"]) == (3, 2)
 
-    loops.run([DisruptionController], scenario)
     assert any(event.startswith("UnmanagedPods: ") for event in loops.api.events())
 
 
-def test_pods_whose_controller_is_gone_may_not_be_disrupted(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pods_whose_controller_is_gone_may_not_be_disrupted(loops: Any) -> None:
+    async with loops.started([DisruptionController]):
         loops.api.put(POD, make_pod("a", "web"))
         loops.api.put(POD_DISRUPTION_BUDGET, make_budget(maxUnavailable=1))
         await loops.settle()
@@ -149,10 +143,8 @@ def test_pods_whose_controller_is_gone_may_not_be_disrupted(loops: Any) -> None:
         assert (condition["reason"], condition["message"]) == ("SyncFailed", 'found no controllers for pod "a"')
         assert "observedGeneration" not in budget["status"] | condition, "evictions are told to come back"
 
-    loops.run([DisruptionController], scenario)
 
-
-def test_stale_disruption_target_condition_is_reset(loops: Any) -> None:
+async def test_stale_disruption_target_condition_is_reset(loops: Any) -> None:
     def marked(name: str, reason: str) -> dict[str, Any]:
         pod = make_pod(name)
         condition = {"type": "DisruptionTarget", "status": "True", "reason": reason, "lastTransitionTime": loops.now()}
@@ -162,7 +154,7 @@ def test_stale_disruption_target_condition_is_reset(loops: Any) -> None:
     def is_marked(name: str) -> str:
         return condition_of(loops.api.one(POD, name), "DisruptionTarget")["status"]  # type: ignore[index]
 
-    async def scenario() -> None:
+    async with loops.started([StaleDisruptionController]):
         loops.api.put(POD, marked("a", "EvictionByEvictionAPI"))
         loops.api.put(POD, marked("b", "TerminationByKubelet"))
         await loops.settle(100)
@@ -170,16 +162,12 @@ def test_stale_disruption_target_condition_is_reset(loops: Any) -> None:
         await loops.settle(30)
         assert (is_marked("a"), is_marked("b")) == ("False", "True")
 
-    loops.run([StaleDisruptionController], scenario)
 
-
-def test_an_ephemeral_volume_gets_a_claim_that_the_pod_owns(loops: Any) -> None:
+async def test_an_ephemeral_volume_gets_a_claim_that_the_pod_owns(loops: Any) -> None:
     volume = {"name": "scratch", "ephemeral": {"volumeClaimTemplate": {"spec": {"accessModes": ["ReadWriteOnce"]}}}}
 
-    async def scenario() -> None:
+    async with loops.started([EphemeralVolumeController]):
         loops.api.put(POD, make_pod("a", volumes=[volume]))
         await loops.settle()
         claim = loops.api.one(PERSISTENT_VOLUME_CLAIM, "a-scratch")
         assert claim["metadata"]["ownerReferences"][0]["kind"] == "Pod"
-
-    loops.run([EphemeralVolumeController], scenario)

@@ -53,8 +53,8 @@ def fail(loops, verb, resource, error):
 
 
 @pytest.mark.parametrize("change", ["deleted", "being deleted", "recreated"])
-def test_owner_that_has_just_gone_adopts_and_creates_nothing(loops, change):
-    async def scenario():
+async def test_owner_that_has_just_gone_adopts_and_creates_nothing(loops, change):
+    async with loops.started([ReplicaSetController]):
         put(loops, REPLICA_SET, "web", spec=WORKLOAD | {"replicas": 0})
         await loops.settle()
         loops.api.hold(REPLICA_SET)
@@ -67,24 +67,20 @@ def test_owner_that_has_just_gone_adopts_and_creates_nothing(loops, change):
         await loops.settle()
         assert loops.api.all(POD) == [orphan]
 
-    loops.run([ReplicaSetController], scenario)
-
 
 @pytest.mark.parametrize("error", [NotFound("gone"), Invalid("recreated")], ids=["gone", "recreated"])
-def test_pod_that_is_gone_before_its_adoption_is_not_counted(loops, error):
-    async def scenario():
+async def test_pod_that_is_gone_before_its_adoption_is_not_counted(loops, error):
+    async with loops.started([ReplicaSetController]):
         put(loops, POD, "orphan", {"labels": LABELS}, spec={})
         fail(loops, "patch", POD, error)
         put(loops, REPLICA_SET, "web", spec=WORKLOAD)
         await loops.settle()
         assert len(names(loops, POD)) == 2
 
-    loops.run([ReplicaSetController], scenario)
-
 
 @pytest.mark.parametrize(("is_equal", "collisions"), [(True, 0), (False, 1)])
-def test_revision_whose_name_is_taken_is_reused_only_if_it_is_equal(loops, is_equal, collisions):
-    async def scenario():
+async def test_revision_whose_name_is_taken_is_reused_only_if_it_is_equal(loops, is_equal, collisions):
+    async with loops.started([StatefulSetController]):
         loops.api.hold(CONTROLLER_REVISION)
         owner = put(loops, STATEFUL_SET, "web", spec=WORKLOAD | {"replicas": 0})
         taken = history.make_revision(owner, 1, None, history.REVISION_HASH_LABEL)
@@ -94,11 +90,9 @@ def test_revision_whose_name_is_taken_is_reused_only_if_it_is_equal(loops, is_eq
         assert (status["collisionCount"], status["updateRevision"] == name_of(taken)) == (collisions, is_equal)
         assert len(names(loops, CONTROLLER_REVISION)) == 1 + collisions
 
-    loops.run([StatefulSetController], scenario)
 
-
-def test_deleted_revision_returns_under_its_name_and_restarts_no_pod(loops):
-    async def scenario():
+async def test_deleted_revision_returns_under_its_name_and_restarts_no_pod(loops):
+    async with loops.started([StatefulSetController]):
         put(loops, STATEFUL_SET, "web", spec=WORKLOAD | {"replicas": 1})
         await loops.settle()
         (revision,), pods = names(loops, CONTROLLER_REVISION), loops.api.all(POD)
@@ -106,33 +100,27 @@ def test_deleted_revision_returns_under_its_name_and_restarts_no_pod(loops):
         await loops.settle(60)
         assert (names(loops, CONTROLLER_REVISION), loops.api.all(POD)) == ([revision], pods)
 
-    loops.run([StatefulSetController], scenario)
 
-
-def test_deployment_finds_the_set_that_its_cache_lacks(loops):
-    async def scenario():
+async def test_deployment_finds_the_set_that_its_cache_lacks(loops):
+    async with loops.started([DeploymentController]):
         loops.api.hold(REPLICA_SET)
         put(loops, DEPLOYMENT, "web", spec=WORKLOAD)
         await loops.settle(120)
         assert len(names(loops, REPLICA_SET)) == 1
         assert "collisionCount" not in loops.api.one(DEPLOYMENT, "web")["status"]
 
-    loops.run([DeploymentController], scenario)
 
-
-def test_deployment_that_selects_all_pods_only_gets_an_event(loops):
-    async def scenario():
+async def test_deployment_that_selects_all_pods_only_gets_an_event(loops):
+    async with loops.started([DeploymentController]):
         put(loops, DEPLOYMENT, "web", spec=WORKLOAD | {"selector": {}})
         await loops.settle()
         assert [each.partition(":")[0] for each in loops.api.events()] == ["SelectingAll"]
         assert not names(loops, REPLICA_SET)
 
-    loops.run([DeploymentController], scenario)
-
 
 @pytest.mark.parametrize(("uid", "is_active"), [("u", True), ("recreated", False)])
-def test_job_that_the_cache_lacks_stays_active(loops, uid, is_active):
-    async def scenario():
+async def test_job_that_the_cache_lacks_stays_active(loops, uid, is_active):
+    async with loops.started([CronJobController]):
         loops.api.hold(JOB)
         put(loops, JOB, "web-1", {"uid": uid}, spec={})
         active = [{"name": "web-1", "namespace": "default", "uid": "u"}]
@@ -140,23 +128,20 @@ def test_job_that_the_cache_lacks_stays_active(loops, uid, is_active):
         await loops.settle()
         assert loops.api.one(CRON_JOB, "web")["status"] == ({"active": active} if is_active else {})
 
-    loops.run([CronJobController], scenario)
 
-
-def test_dependent_of_an_owner_that_the_cache_lacks_stays(loops):
-    async def scenario():
+async def test_dependent_of_an_owner_that_the_cache_lacks_stays(loops):
+    loops.api.kinds = [CONFIG_MAP, SECRET]
+    async with loops.started([DiscoveryController, GarbageCollector]):
         loops.api.hold(CONFIG_MAP)
         put(loops, SECRET, "kept", {"ownerReferences": [owner_reference(put(loops, CONFIG_MAP, "owner"))]})
         await loops.settle()
         assert names(loops, SECRET) == ["kept"]
 
-    loops.api.kinds = [CONFIG_MAP, SECRET]
-    loops.run([DiscoveryController, GarbageCollector], scenario)
-
 
 @pytest.mark.parametrize("is_recreated", [False, True])
-def test_owner_does_not_wait_for_a_dependent_whose_deletion_the_cache_missed(loops, is_recreated):
-    async def scenario():
+async def test_owner_does_not_wait_for_a_dependent_whose_deletion_the_cache_missed(loops, is_recreated):
+    loops.api.kinds = [CONFIG_MAP, SECRET]
+    async with loops.started([DiscoveryController, GarbageCollector]):
         owner = put(loops, CONFIG_MAP, "owner")
         put(loops, SECRET, "a", {"ownerReferences": [owner_reference(owner)]})
         await loops.settle()
@@ -168,19 +153,14 @@ def test_owner_does_not_wait_for_a_dependent_whose_deletion_the_cache_missed(loo
         assert loops.api.one(CONFIG_MAP, "owner")["metadata"]["finalizers"] == ["a.test/b"]
         assert loops.api.all(SECRET) == left
 
-    loops.api.kinds = [CONFIG_MAP, SECRET]
-    loops.run([DiscoveryController, GarbageCollector], scenario)
 
-
-def test_pods_of_a_node_that_the_cache_lacks_stay(loops):
-    async def scenario():
+async def test_pods_of_a_node_that_the_cache_lacks_stay(loops):
+    async with loops.started([PodGarbageCollector]):
         loops.api.hold(NODE)
         put(loops, NODE, "n1", spec={})
         pod = put(loops, POD, "a", spec={"nodeName": "n1"}, status={"phase": "Running"})
         await loops.settle(100)
         assert loops.api.all(POD) == [pod]
-
-    loops.run([PodGarbageCollector], scenario)
 
 
 def terminate_namespace(loops, *finalizers):
@@ -188,11 +168,12 @@ def terminate_namespace(loops, *finalizers):
     put(loops, NAMESPACE, "default", metadata, spec={"finalizers": list(finalizers)}, status={})
 
 
-def test_objects_are_deleted_one_by_one_if_their_collection_cannot_be(loops):
+async def test_objects_are_deleted_one_by_one_if_their_collection_cannot_be(loops):
     async def delete_collection(resource, namespace=None, **_):
         raise MethodNotAllowed("no")
 
-    async def scenario():
+    loops.api.kinds, loops.api.delete_collection = [CONFIG_MAP, NAMESPACE], delete_collection
+    async with loops.started([DiscoveryController, NamespaceController]):
         put(loops, CONFIG_MAP, "a")
         terminate_namespace(loops, "a.test/b")
         await loops.settle(20)
@@ -202,38 +183,31 @@ def test_objects_are_deleted_one_by_one_if_their_collection_cannot_be(loops):
         assert not names(loops, CONFIG_MAP)
         assert loops.api.one(NAMESPACE, "default")["spec"] == {"finalizers": ["a.test/b"]}
 
-    loops.api.kinds, loops.api.delete_collection = [CONFIG_MAP, NAMESPACE], delete_collection
-    loops.run([DiscoveryController, NamespaceController], scenario)
-
 
 @pytest.mark.parametrize(("error", "is_finalized"), [(NotFound("no such kind"), True), (Forbidden("no"), False)])
-def test_namespace_waits_for_a_kind_that_cannot_be_listed_unless_it_is_gone(loops, error, is_finalized):
-    async def scenario():
+async def test_namespace_waits_for_a_kind_that_cannot_be_listed_unless_it_is_gone(loops, error, is_finalized):
+    loops.api.kinds = [CONFIG_MAP, NAMESPACE]
+    async with loops.started([DiscoveryController, NamespaceController]):
         fail(loops, "list", CONFIG_MAP, error)
         terminate_namespace(loops, "kubernetes", "a.test/b")
         await loops.settle()
         assert ("kubernetes" not in loops.api.one(NAMESPACE, "default")["spec"]["finalizers"]) is is_finalized
 
-    loops.api.kinds = [CONFIG_MAP, NAMESPACE]
-    loops.run([DiscoveryController, NamespaceController], scenario)
 
-
-def test_leftovers_beyond_one_page_are_counted_in_the_cache(loops):
+async def test_leftovers_beyond_one_page_are_counted_in_the_cache(loops):
     async def list_one(resource, namespace=None, **options):
         found = await whole(resource, namespace)
         is_cut = options.get("limit") and namespace and found.items
         return ObjectList(found.items[:1], found.resource_version, "more") if is_cut else found
 
-    async def scenario():
+    whole, loops.api.list, loops.api.kinds = loops.api.list, list_one, [CONFIG_MAP, NAMESPACE]
+    async with loops.started([DiscoveryController, NamespaceController]):
         for name in "abc":
             put(loops, CONFIG_MAP, name, {"finalizers": ["a.test/b"]})
         terminate_namespace(loops, "kubernetes")
         await loops.settle(20)
         remaining = condition_of(loops.api.one(NAMESPACE, "default"), "NamespaceContentRemaining")
         assert remaining["message"] == "Some resources are remaining: configmaps. has 3 resource instances"
-
-    whole, loops.api.list, loops.api.kinds = loops.api.list, list_one, [CONFIG_MAP, NAMESPACE]
-    loops.run([DiscoveryController, NamespaceController], scenario)
 
 
 @pytest.mark.parametrize(
@@ -245,33 +219,32 @@ def test_leftovers_beyond_one_page_are_counted_in_the_cache(loops):
         (InternalError("injected"), "Running", "MigrationRunning"),
     ],
 )
-def test_error_of_one_object_decides_how_its_migration_ends(loops, monkeypatch, error, ending, reason):
+async def test_error_of_one_object_decides_how_its_migration_ends(loops, monkeypatch, error, ending, reason):
     def read_crd():
         crd = loops.api.one(CUSTOM_RESOURCE_DEFINITION, "deployments.apps")
         return condition_of(crd, "StorageMigrating")["reason"], crd["status"].get("storedVersions")
 
-    async def scenario():
-        spec = {"group": "apps", "versions": [{"name": "v1", "storage": True}, {"name": "v2"}]}
-        put(loops, CUSTOM_RESOURCE_DEFINITION, "deployments.apps", spec=spec)
-        put(loops, DEPLOYMENT, "a", spec={})
-        fail(loops, "patch", DEPLOYMENT, error)
-        put(loops, migrations, "m", spec={"resource": {"group": "apps", "resource": "deployments"}})
-        await loops.settle()
-        conditions = loops.api.one(migrations, "m")["status"]["conditions"]
-        assert [each["type"] for each in conditions if each["status"] == "True"] == [ending]
-        assert read_crd() == (reason, ["v1"] if ending == "Succeeded" else None)
-        loops.api.remove(migrations, "m")
-        await loops.settle()
-        assert read_crd()[0] == ("MigrationFailed" if ending == "Running" else reason)
-
     monkeypatch.setattr(permissions, "roles", permissions.cache(permissions.roles.__wrapped__))
     with using(read_features(entries=["StorageVersionMigrator=true"])):
         migrations, loops.api.kinds = served(STORAGE_VERSION_MIGRATION), [DEPLOYMENT]
-        loops.run([DiscoveryController, StorageVersionMigrator], scenario)
+        async with loops.started([DiscoveryController, StorageVersionMigrator]):
+            spec = {"group": "apps", "versions": [{"name": "v1", "storage": True}, {"name": "v2"}]}
+            put(loops, CUSTOM_RESOURCE_DEFINITION, "deployments.apps", spec=spec)
+            put(loops, DEPLOYMENT, "a", spec={})
+            fail(loops, "patch", DEPLOYMENT, error)
+            put(loops, migrations, "m", spec={"resource": {"group": "apps", "resource": "deployments"}})
+            await loops.settle()
+            conditions = loops.api.one(migrations, "m")["status"]["conditions"]
+            assert [each["type"] for each in conditions if each["status"] == "True"] == [ending]
+            assert read_crd() == (reason, ["v1"] if ending == "Succeeded" else None)
+            loops.api.remove(migrations, "m")
+            await loops.settle()
+            assert read_crd()[0] == ("MigrationFailed" if ending == "Running" else reason)
 
 
-def test_options_of_a_node_are_applied_once(loops):
-    async def scenario():
+async def test_options_of_a_node_are_applied_once(loops):
+    settings = Settings(control_plane_nodes=("n1",), node_options={"n1": ({"a": "b"}, [])}.get)
+    async with loops.started([NodeRoleController], settings):
         put(loops, NODE, "n1", spec={})
         await loops.settle()
         assert loops.api.one(NODE, "n1")["metadata"]["labels"] == {
@@ -281,9 +254,6 @@ def test_options_of_a_node_are_applied_once(loops):
         edited = loops.api.edit(NODE, "n1", lambda node: node["metadata"].pop("labels"))
         await loops.settle()
         assert loops.api.all(NODE) == [edited]
-
-    settings = Settings(control_plane_nodes=("n1",), node_options={"n1": ({"a": "b"}, [])}.get)
-    loops.run([NodeRoleController], scenario, settings)
 
 
 @pytest.mark.parametrize(("limit", "annotations"), [(2, None), (1, {legacy.OVER_CAPACITY: "truncated"})])
@@ -303,8 +273,8 @@ def test_endpoints_beyond_the_limit_keep_the_ready_addresses(monkeypatch, limit,
     assert made["subsets"][0].keys() - {"ports"} == {"addresses", *["notReadyAddresses"][: limit - 1]}
 
 
-def test_a_pod_that_is_deleted_while_its_job_is_suspended_is_released_uncounted(loops):
-    async def scenario():
+async def test_a_pod_that_is_deleted_while_its_job_is_suspended_is_released_uncounted(loops):
+    async with loops.started([JobController]):
         template = {"metadata": {"labels": {"a": "b"}}, "spec": {"restartPolicy": "Never", "containers": []}}
         spec = {"completions": 1, "parallelism": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
         put(loops, JOB, "j", spec=spec)
@@ -318,5 +288,3 @@ def test_a_pod_that_is_deleted_while_its_job_is_suspended_is_released_uncounted(
         await loops.settle(100)
         assert not loops.api.all(POD)
         assert not loops.api.one(JOB, "j")["status"].get("failed")
-
-    loops.run([JobController], scenario)

@@ -114,8 +114,8 @@ def test_status_counts_ready_available_and_fully_labelled() -> None:
     }
 
 
-def test_pods_are_created_counted_and_scaled_down(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pods_are_created_counted_and_scaled_down(loops: Any) -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.put(REPLICA_SET, make_set(3))
         await loops.settle()
         assert len(loops.api.all(POD)) == 3
@@ -130,13 +130,12 @@ def test_pods_are_created_counted_and_scaled_down(loops: Any) -> None:
         await loops.run_pods()
         assert loops.api.one(REPLICA_SET, "web")["status"]["terminatingReplicas"] == 0
 
-    loops.run([ReplicaSetController], scenario)
     assert sum(e.startswith("SuccessfulCreate: Created pod: web-") for e in loops.api.events()) == 3
     assert sum(e.startswith("SuccessfulDelete: Deleted pod: web-") for e in loops.api.events()) == 2
 
 
-def test_nothing_is_written_or_timed_when_all_is_well(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_nothing_is_written_or_timed_when_all_is_well(loops: Any) -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.put(REPLICA_SET, make_set(2))
         await loops.settle()
         await loops.run_pods()
@@ -144,22 +143,18 @@ def test_nothing_is_written_or_timed_when_all_is_well(loops: Any) -> None:
         await loops.settle(3600)
         assert len(loops.api.calls) == calls
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_a_failed_pod_is_replaced(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_failed_pod_is_replaced(loops: Any) -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.put(REPLICA_SET, make_set(1))
         await loops.settle()
         loops.finish(loops.api.all(POD)[0]["metadata"]["name"], "Failed", 1)
         await loops.settle()
         assert len(loops.api.all(POD)) == 2
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_matching_orphans_are_adopted_and_relabelled_pods_released(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_matching_orphans_are_adopted_and_relabelled_pods_released(loops: Any) -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.put(POD, make_pod("orphan"))
         loops.api.put(REPLICA_SET, make_set(1))
         await loops.settle()
@@ -170,11 +165,9 @@ def test_matching_orphans_are_adopted_and_relabelled_pods_released(loops: Any) -
         assert "ownerReferences" not in loops.api.one(POD, "orphan")["metadata"]
         assert len(loops.api.all(POD)) == 2
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_a_new_orphan_beyond_the_wanted_number_is_adopted_then_deleted(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_new_orphan_beyond_the_wanted_number_is_adopted_then_deleted(loops: Any) -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.put(REPLICA_SET, make_set(1))
         await loops.settle()
         await loops.run_pods()
@@ -182,10 +175,8 @@ def test_a_new_orphan_beyond_the_wanted_number_is_adopted_then_deleted(loops: An
         await loops.settle()
         assert [p["metadata"]["name"] for p in loops.api.all(POD) if p["metadata"]["name"] == "orphan"] == []
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_an_orphan_is_adopted_by_a_later_owner_and_after_a_change_of_its_selector(loops: Any) -> None:
+async def test_an_orphan_is_adopted_by_a_later_owner_and_after_a_change_of_its_selector(loops: Any) -> None:
     """An owner without replicas deletes what it adopts."""
 
     def relabel(owner: dict[str, Any]) -> None:
@@ -198,7 +189,7 @@ def test_an_orphan_is_adopted_by_a_later_owner_and_after_a_change_of_its_selecto
         await loops.settle()
         return name not in [each["metadata"]["name"] for each in loops.api.all(POD)]
 
-    async def scenario() -> None:
+    async with loops.started([ReplicationControllerController]):
         assert not await is_adopted("bystander", "other")
         loops.api.put(REPLICATION_CONTROLLER, make_set(0, selector={"app": "web"}))
         await loops.settle()
@@ -208,15 +199,13 @@ def test_an_orphan_is_adopted_by_a_later_owner_and_after_a_change_of_its_selecto
         assert await is_adopted("second", "next")
         assert not await is_adopted("third", "web")
 
-    loops.run([ReplicationControllerController], scenario)
 
-
-def test_quota_rejection_is_tried_once_per_sync_and_shown_as_a_condition(loops: Any) -> None:
+async def test_quota_rejection_is_tried_once_per_sync_and_shown_as_a_condition(loops: Any) -> None:
     def reject(verb: str, resource: Any, obj: Any) -> None:
         if verb == "create" and resource.plural == "pods":
             raise Forbidden("exceeded quota: compute")
 
-    async def scenario() -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.reject = reject
         loops.api.put(REPLICA_SET, make_set(50))
         await loops.clock.settle()
@@ -229,26 +218,23 @@ def test_quota_rejection_is_tried_once_per_sync_and_shown_as_a_condition(loops: 
         assert "conditions" not in loops.api.one(REPLICA_SET, "web")["status"]
         assert len(loops.api.all(POD)) == 50
 
-    loops.run([ReplicaSetController], scenario)
     assert any(e.startswith("FailedCreate: Error creating: exceeded quota") for e in loops.api.events())
 
 
-def test_a_terminating_namespace_is_not_tried_again(loops: Any) -> None:
+async def test_a_terminating_namespace_is_not_tried_again(loops: Any) -> None:
     def reject(verb: str, resource: Any, obj: Any) -> None:
         if verb == "create" and resource.plural == "pods":
             raise Forbidden("it is being terminated", {"causes": [{"reason": "NamespaceTerminating"}]})
 
-    async def scenario() -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.reject = reject
         loops.api.put(REPLICA_SET, make_set(1))
         await loops.settle(600)
         assert sum(c[:2] == ("create", "pods") for c in loops.api.calls) <= 2
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_availability_is_seen_when_min_ready_seconds_have_passed(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_availability_is_seen_when_min_ready_seconds_have_passed(loops: Any) -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.put(REPLICA_SET, make_set(1, minReadySeconds=30))
         await loops.settle()
         await loops.run_pods()
@@ -256,20 +242,16 @@ def test_availability_is_seen_when_min_ready_seconds_have_passed(loops: Any) -> 
         await loops.settle(31)
         assert loops.api.one(REPLICA_SET, "web")["status"]["availableReplicas"] == 1
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_a_replication_controller_selects_by_a_plain_map(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_replication_controller_selects_by_a_plain_map(loops: Any) -> None:
+    async with loops.started([ReplicationControllerController]):
         loops.api.put(REPLICATION_CONTROLLER, make_set(2, selector={"app": "web"}))
         await loops.settle()
         assert len(loops.api.all(POD)) == 2
         assert loops.api.one(REPLICATION_CONTROLLER, "web")["status"]["replicas"] == 2
 
-    loops.run([ReplicationControllerController], scenario)
 
-
-def test_events_do_not_hold_up_pods(loops: Any) -> None:
+async def test_events_do_not_hold_up_pods(loops: Any) -> None:
     """While pods are being created, at most one batch of events is on its way."""
     create = loops.api.create
     under_way = {POD: 0, EVENT: 0}
@@ -284,7 +266,7 @@ def test_events_do_not_hold_up_pods(loops: Any) -> None:
         under_way[resource] -= 1
         return await create(resource, obj, namespace, **more)
 
-    async def scenario() -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.create = slowly
         loops.api.put(REPLICA_SET, make_set(15))
         await loops.clock.advance(30)
@@ -292,10 +274,8 @@ def test_events_do_not_hold_up_pods(loops: Any) -> None:
         assert len(loops.api.all(EVENT)) == 10  # the last six differ in their words only and are counted together
         assert 0 < events_beside_pods <= SENT_AT_ONCE
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_a_slow_server_gets_fewer_statuses_and_the_last_one_at_once(loops: Any) -> None:
+async def test_a_slow_server_gets_fewer_statuses_and_the_last_one_at_once(loops: Any) -> None:
     update, written = loops.api.update, []
 
     async def slowly(resource: Any, obj: Any, **more: Any) -> Any:
@@ -307,7 +287,7 @@ def test_a_slow_server_gets_fewer_statuses_and_the_last_one_at_once(loops: Any) 
         loops.api.edit(POD, pod["metadata"]["name"], lambda p: p.update(loops.running(p, ready)))
         await loops.clock.advance(0.07)
 
-    async def scenario() -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.update = slowly
         loops.api.put(REPLICA_SET, make_set(20))
         await loops.settle()
@@ -322,12 +302,10 @@ def test_a_slow_server_gets_fewer_statuses_and_the_last_one_at_once(loops: Any) 
         await set_ready(last)
         assert written[-2:] == [18, 20]
 
-    loops.run([ReplicaSetController], scenario)
-
 
 @pytest.mark.parametrize("late_s", [5, 25, 280])
-def test_a_late_watch_neither_slows_nor_repeats_creations(loops: Any, late_s: float) -> None:
-    async def scenario() -> None:
+async def test_a_late_watch_neither_slows_nor_repeats_creations(loops: Any, late_s: float) -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.hold(POD)
         loops.api.put(REPLICA_SET, make_set(10))
         await loops.settle(late_s)
@@ -337,10 +315,8 @@ def test_a_late_watch_neither_slows_nor_repeats_creations(loops: Any, late_s: fl
         assert [call[:2] for call in loops.api.calls].count(("create", "pods")) == 10
         assert loops.api.one(REPLICA_SET, "web")["status"]["replicas"] == 10
 
-    loops.run([ReplicaSetController], scenario)
 
-
-def test_large_set_is_scaled_down_in_batches(loops: Any) -> None:
+async def test_large_set_is_scaled_down_in_batches(loops: Any) -> None:
     began_s = []
     delete = loops.api.delete
 
@@ -349,12 +325,10 @@ def test_large_set_is_scaled_down_in_batches(loops: Any) -> None:
         await loops.clock.sleep(1)
         return await delete(resource, name, namespace, **options)
 
-    async def scenario() -> None:
+    async with loops.started([ReplicaSetController]):
         loops.api.put(REPLICA_SET, make_set(200))
         await loops.settle()
         loops.api.delete = slowly
         await loops.api.patch(REPLICA_SET, "web", {"spec": {"replicas": 0}}, "default")
         await loops.settle(5)
         assert list(Counter(began_s).values()) == [128, 72] and not loops.api.all(POD)
-
-    loops.run([ReplicaSetController], scenario)

@@ -26,8 +26,8 @@ def claim_names(loops: Any) -> list[str]:
     return [claim["metadata"]["name"] for claim in loops.api.all(RESOURCE_CLAIM)]
 
 
-def test_pod_gets_a_claim_from_its_template_and_releases_it_when_finished(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pod_gets_a_claim_from_its_template_and_releases_it_when_finished(loops: Any) -> None:
+    async with loops.started(LOOPS):
         pod = loops.api.put(POD, make_pod())
         await loops.settle()
         assert any(
@@ -45,11 +45,9 @@ def test_pod_gets_a_claim_from_its_template_and_releases_it_when_finished(loops:
         await loops.settle()
         assert claim_names(loops) == []
 
-    loops.run(LOOPS, scenario)
 
-
-def test_deleted_claim_is_recreated(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_deleted_claim_is_recreated(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(RESOURCE_CLAIM_TEMPLATE, TEMPLATE)
         loops.api.put(POD, make_pod())
         await loops.settle()
@@ -60,11 +58,9 @@ def test_deleted_claim_is_recreated(loops: Any) -> None:
         assert second != first
         assert loops.api.one(POD, "train")["status"]["resourceClaimStatuses"][0]["resourceClaimName"] == second
 
-    loops.run(LOOPS, scenario)
 
-
-def test_devices_are_free_when_the_last_pod_that_uses_them_is_gone(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_devices_are_free_when_the_last_pod_that_uses_them_is_gone(loops: Any) -> None:
+    async with loops.started(LOOPS):
         pods = [loops.api.put(POD, make(name, spec={"nodeName": "n"}, status={"phase": "Running"})) for name in "ab"]
         consumers = [{"resource": "pods", "name": p["metadata"]["name"], "uid": p["metadata"]["uid"]} for p in pods]
         claim = make("shared", spec={}, status={"allocation": {"devices": {}}, "reservedFor": consumers})
@@ -83,8 +79,6 @@ def test_devices_are_free_when_the_last_pod_that_uses_them_is_gone(loops: Any) -
         assert left["status"] == {}
         assert not left["metadata"].get("finalizers")
 
-    loops.run(LOOPS, scenario)
-
 
 @pytest.mark.parametrize(("pod", "claim"), [("train", "card"), ("p" * 60, "c" * 40)])
 def test_long_generated_name_keeps_parts_of_both_names(pod: str, claim: str) -> None:
@@ -95,11 +89,11 @@ def test_long_generated_name_keeps_parts_of_both_names(pod: str, claim: str) -> 
     assert base.startswith(pod[0]) and f"-{claim[0]}" in base
 
 
-def test_a_pod_that_no_scheduler_placed_has_its_claim_reserved_for_it(loops: Any) -> None:
+async def test_a_pod_that_no_scheduler_placed_has_its_claim_reserved_for_it(loops: Any) -> None:
     def consumers(name: str) -> list[str]:
         return [c["name"] for c in loops.api.one(RESOURCE_CLAIM, name)["status"].get("reservedFor") or ()]
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         uses = {"resourceClaims": [{"name": "card", "resourceClaimName": "shared"}]}
         loops.api.put(POD, make("placed", spec=uses | {"nodeName": "n"}, status={"phase": "Pending"}))
         loops.api.put(POD, make("waiting", spec=uses, status={"phase": "Pending"}))
@@ -110,11 +104,9 @@ def test_a_pod_that_no_scheduler_placed_has_its_claim_reserved_for_it(loops: Any
         await loops.settle()
         assert consumers("shared") == ["placed"]
 
-    loops.run(LOOPS, scenario)
 
-
-def test_extended_resource_devices_are_released_when_the_pod_ends(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_extended_resource_devices_are_released_when_the_pod_ends(loops: Any) -> None:
+    async with loops.started(LOOPS):
         status = {"phase": "Running", "extendedResourceClaimStatus": {"resourceClaimName": "made"}}
         pod = loops.api.put(POD, make("p", spec={"nodeName": "n"}, status=status))
         consumer = {"resource": "pods", "name": "p", "uid": pod["metadata"]["uid"]}
@@ -125,5 +117,3 @@ def test_extended_resource_devices_are_released_when_the_pod_ends(loops: Any) ->
         loops.api.edit(POD, "p", lambda p: p["status"].update(phase="Succeeded"))
         await loops.settle()
         assert "allocation" not in loops.api.one(RESOURCE_CLAIM, "made")["status"]
-
-    loops.run(LOOPS, scenario)

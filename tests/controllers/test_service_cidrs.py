@@ -18,20 +18,19 @@ def names(loops: Any) -> list[str]:
     return [cidr["metadata"]["name"] for cidr in loops.api.all(SERVICE_CIDR)]
 
 
-def test_a_new_range_is_ready_and_protected(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_new_range_is_ready_and_protected(loops: Any) -> None:
+    async with loops.started([ServiceCidrController]):
         put_range(loops, "more", "10.97.0.0/24")
         await loops.settle()
 
-    loops.run([ServiceCidrController], scenario)
     made = loops.api.one(SERVICE_CIDR, "more", "")
     assert made["metadata"]["finalizers"] == [FINALIZER_SERVICE_CIDR]
     ready = condition_of(made, "Ready")
     assert (ready["status"], ready["reason"]) == ("True", "")
 
 
-def test_a_range_stays_while_a_service_has_an_address_of_it(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_range_stays_while_a_service_has_an_address_of_it(loops: Any) -> None:
+    async with loops.started([ServiceCidrController]):
         put_range(loops, "more", "10.97.0.0/24")
         put_address(loops, "10.97.0.7")
         put_address(loops, "10.97.0.8", manager="somebody")
@@ -44,11 +43,9 @@ def test_a_range_stays_while_a_service_has_an_address_of_it(loops: Any) -> None:
         await loops.settle()
         assert names(loops) == []
 
-    loops.run([ServiceCidrController], scenario)
 
-
-def test_a_wider_range_frees_the_one_within_it_after_a_while(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_wider_range_frees_the_one_within_it_after_a_while(loops: Any) -> None:
+    async with loops.started([ServiceCidrController]):
         put_range(loops, "more", "10.97.0.0/24")
         put_address(loops, "10.97.0.7")
         await loops.settle()
@@ -58,5 +55,3 @@ def test_a_wider_range_frees_the_one_within_it_after_a_while(loops: Any) -> None
         assert names(loops) == ["more", "wide"]
         await loops.settle(LEAVING_S)
         assert names(loops) == ["wide"]
-
-    loops.run([ServiceCidrController], scenario)

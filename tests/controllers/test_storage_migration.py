@@ -58,58 +58,47 @@ async def migrate(client, name, group, resource):
     await client.create(MIGRATION, {"metadata": {"name": name}, "spec": spec})
 
 
-def test_custom_objects_move_to_the_storage_version(tmp_path, monkeypatch):
+async def test_custom_objects_move_to_the_storage_version(tmp_path, monkeypatch):
     monkeypatch.setattr(storage_migration, "PAGE", 2)
 
-    async def scenario():
-        storage = MemoryStorage()
-        async with cluster(tmp_path, storage) as (client, clock):
-            names = {"kind": "Widget", "plural": "widgets"}
-            spec = {"group": "example.com", "names": names, "scope": "Cluster", "versions": versions("v1")}
-            await client.create(CRD, {"metadata": {"name": "widgets.example.com"}, "spec": spec})
-            for name in "abcde":
-                await client.create(
-                    WIDGET, {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": name}}
-                )
-            await client.patch(CRD, "widgets.example.com", {"spec": {"versions": versions("v2")}})
-            for name in ("first", "second"):
-                await migrate(client, name, "example.com", "widgets")
-            await clock.advance(10)
-            for migration in (await client.list(MIGRATION)).items:
-                assert condition_is(migration, "Succeeded") and condition_is(migration, "Running", "False")
-            for name in "abcde":
-                assert b'"example.com/v2"' in (await storage.read(f"/registry/example.com/widgets/{name}")).value[:60]
-            definition = await client.get(CRD, "widgets.example.com")
-            assert definition["status"]["storedVersions"] == ["v2"]
-            assert condition_of(definition, "StorageMigrating")["reason"] == "MigrationSucceeded"
-
-    asyncio.run(scenario())
+    storage = MemoryStorage()
+    async with cluster(tmp_path, storage) as (client, clock):
+        names = {"kind": "Widget", "plural": "widgets"}
+        spec = {"group": "example.com", "names": names, "scope": "Cluster", "versions": versions("v1")}
+        await client.create(CRD, {"metadata": {"name": "widgets.example.com"}, "spec": spec})
+        for name in "abcde":
+            await client.create(WIDGET, {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": name}})
+        await client.patch(CRD, "widgets.example.com", {"spec": {"versions": versions("v2")}})
+        for name in ("first", "second"):
+            await migrate(client, name, "example.com", "widgets")
+        await clock.advance(10)
+        for migration in (await client.list(MIGRATION)).items:
+            assert condition_is(migration, "Succeeded") and condition_is(migration, "Running", "False")
+        for name in "abcde":
+            assert b'"example.com/v2"' in (await storage.read(f"/registry/example.com/widgets/{name}")).value[:60]
+        definition = await client.get(CRD, "widgets.example.com")
+        assert definition["status"]["storedVersions"] == ["v2"]
+        assert condition_of(definition, "StorageMigrating")["reason"] == "MigrationSucceeded"
 
 
-def test_secrets_are_encrypted_with_the_current_key(tmp_path):
-    async def scenario():
-        inner, key = MemoryStorage(), "/registry/core/secrets/default/s"
-        storage = encrypted(inner, configuration(tmp_path, "aesgcm:one"))
-        async with cluster(tmp_path, storage) as (client, clock):
-            await client.create(SECRET, {"metadata": {"name": "s", "namespace": "default"}})
-            await storage.use(configuration(tmp_path, "aesgcm:two", "aesgcm:one"))
-            assert (await inner.read(key)).value.startswith(b"k8s:enc:aesgcm:v1:one:")
-            await migrate(client, "secrets", "", "secrets")
-            await clock.advance(5)
-            assert (await inner.read(key)).value.startswith(b"k8s:enc:aesgcm:v1:two:")
-
-    asyncio.run(scenario())
+async def test_secrets_are_encrypted_with_the_current_key(tmp_path):
+    inner, key = MemoryStorage(), "/registry/core/secrets/default/s"
+    storage = encrypted(inner, configuration(tmp_path, "aesgcm:one"))
+    async with cluster(tmp_path, storage) as (client, clock):
+        await client.create(SECRET, {"metadata": {"name": "s", "namespace": "default"}})
+        await storage.use(configuration(tmp_path, "aesgcm:two", "aesgcm:one"))
+        assert (await inner.read(key)).value.startswith(b"k8s:enc:aesgcm:v1:one:")
+        await migrate(client, "secrets", "", "secrets")
+        await clock.advance(5)
+        assert (await inner.read(key)).value.startswith(b"k8s:enc:aesgcm:v1:two:")
 
 
-def test_a_resource_that_cannot_be_migrated_fails_for_good(tmp_path):
-    async def scenario():
-        async with cluster(tmp_path, MemoryStorage()) as (client, clock):
-            await migrate(client, "absent", "example.com", "widgets")
-            await migrate(client, "review", "authentication.k8s.io", "tokenreviews")
-            await clock.advance(70)
-            absent, review = (condition_of(each, "Failed")["message"] for each in (await client.list(MIGRATION)).items)
-            assert absent == "resource does not exist in discovery" and "does not support" in review
-            with pytest.raises(Invalid, match="Failed condition cannot be set to false"):
-                await client.patch(MIGRATION, "absent", {"status": {"conditions": []}}, subresource="status")
-
-    asyncio.run(scenario())
+async def test_a_resource_that_cannot_be_migrated_fails_for_good(tmp_path):
+    async with cluster(tmp_path, MemoryStorage()) as (client, clock):
+        await migrate(client, "absent", "example.com", "widgets")
+        await migrate(client, "review", "authentication.k8s.io", "tokenreviews")
+        await clock.advance(70)
+        absent, review = (condition_of(each, "Failed")["message"] for each in (await client.list(MIGRATION)).items)
+        assert absent == "resource does not exist in discovery" and "does not support" in review
+        with pytest.raises(Invalid, match="Failed condition cannot be set to false"):
+            await client.patch(MIGRATION, "absent", {"status": {"conditions": []}}, subresource="status")

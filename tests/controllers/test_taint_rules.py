@@ -1,6 +1,6 @@
 """DeviceTaintRules in a whole cluster: scheduling, eviction and the rule's condition."""
 
-import asyncio
+import pytest
 
 from kajitori.api.kinds.core import POD
 from kajitori.api.kinds.dynamic_resources import DEVICE_TAINT_RULE
@@ -12,13 +12,11 @@ from tests.support.devices import DRIVER, device_class, request, resource_claim,
 HOT = {"key": "hot", "effect": "NoExecute"}
 
 
-def run(scenario):
-    async def main():
-        async with simulated_cluster(1, 600, "DRADeviceTaintRules=true") as cluster:
-            await cluster.apply([device_class(), resource_slice("simulated-1", "a", "b")])
-            await scenario(cluster)
-
-    asyncio.run(main())
+@pytest.fixture
+async def cluster():
+    async with simulated_cluster(1, 600, "DRADeviceTaintRules=true") as cluster:
+        await cluster.apply([device_class(), resource_slice("simulated-1", "a", "b")])
+        yield cluster
 
 
 async def add_pod(cluster, name, *tolerations):
@@ -44,38 +42,32 @@ async def report(cluster):
     return condition["status"], condition["reason"], condition["message"]
 
 
-def test_a_selected_device_is_not_allocated_until_the_rule_is_deleted():
-    async def scenario(cluster):
-        await add_rule(cluster, "selects-nothing", "NoSchedule")
-        await add_rule(cluster, "rule", "NoSchedule", deviceSelector={"driver": DRIVER, "device": "a"})
-        for name in ("first", "second"):
-            await add_pod(cluster, name)
-        assert await running(cluster) == ["first"]
-        await cluster.client.delete(DEVICE_TAINT_RULE, "rule")
-        await cluster.advance(15)
-        assert await running(cluster) == ["first", "second"]
-
-    run(scenario)
+async def test_a_selected_device_is_not_allocated_until_the_rule_is_deleted(cluster):
+    await add_rule(cluster, "selects-nothing", "NoSchedule")
+    await add_rule(cluster, "rule", "NoSchedule", deviceSelector={"driver": DRIVER, "device": "a"})
+    for name in ("first", "second"):
+        await add_pod(cluster, name)
+    assert await running(cluster) == ["first"]
+    await cluster.client.delete(DEVICE_TAINT_RULE, "rule")
+    await cluster.advance(15)
+    assert await running(cluster) == ["first", "second"]
 
 
-def test_a_rule_previews_its_effect_and_then_reports_the_evictions():
-    async def scenario(cluster):
-        await add_pod(cluster, "intolerant")
-        await add_pod(cluster, "patient", HOT | {"operator": "Exists", "tolerationSeconds": 60})
-        await add_rule(cluster, "rule", "None", deviceSelector={})
-        _, reason, message = await report(cluster)
-        assert reason == "NoEffect" and message.startswith(
-            "2 published devices selected. 2 allocated devices selected. 2 pods would be evicted in 1 namespace"
-        )
-        await cluster.advance(100)
-        rule = await cluster.client.patch(DEVICE_TAINT_RULE, "rule", {"spec": {"taint": HOT}})
-        assert rule["spec"]["taint"]["timeAdded"] == timestamp(cluster.clock.now())
-        await cluster.advance(30)
-        assert await running(cluster) == ["patient"]
-        progress = "1 pod needs to be evicted in 1 namespace. 1 pod evicted since starting the controller."
-        assert await report(cluster) == ("True", "PodsPendingEviction", progress)
-        await cluster.advance(45)
-        assert await running(cluster) == []
-        assert await report(cluster) == ("False", "Completed", "2 pods evicted since starting the controller.")
-
-    run(scenario)
+async def test_a_rule_previews_its_effect_and_then_reports_the_evictions(cluster):
+    await add_pod(cluster, "intolerant")
+    await add_pod(cluster, "patient", HOT | {"operator": "Exists", "tolerationSeconds": 60})
+    await add_rule(cluster, "rule", "None", deviceSelector={})
+    _, reason, message = await report(cluster)
+    assert reason == "NoEffect" and message.startswith(
+        "2 published devices selected. 2 allocated devices selected. 2 pods would be evicted in 1 namespace"
+    )
+    await cluster.advance(100)
+    rule = await cluster.client.patch(DEVICE_TAINT_RULE, "rule", {"spec": {"taint": HOT}})
+    assert rule["spec"]["taint"]["timeAdded"] == timestamp(cluster.clock.now())
+    await cluster.advance(30)
+    assert await running(cluster) == ["patient"]
+    progress = "1 pod needs to be evicted in 1 namespace. 1 pod evicted since starting the controller."
+    assert await report(cluster) == ("True", "PodsPendingEviction", progress)
+    await cluster.advance(45)
+    assert await running(cluster) == []
+    assert await report(cluster) == ("False", "Completed", "2 pods evicted since starting the controller.")

@@ -43,15 +43,13 @@ def test_finished_signing_request_expires(request_: dict[str, Any], hours: float
     assert forgotten_at_s(request_) == NOW_S + hours * HOUR_S
 
 
-def test_signing_requests_are_deleted_in_time(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_signing_requests_are_deleted_in_time(loops: Any) -> None:
+    async with loops.started([SigningRequestCleaner]):
         loops.api.put(CERTIFICATE_SIGNING_REQUEST, make_request("Denied"))
         await loops.settle(HOUR_S - 60)
         assert len(loops.api.all(CERTIFICATE_SIGNING_REQUEST)) == 1
         await loops.settle(120)
         assert loops.api.all(CERTIFICATE_SIGNING_REQUEST) == []
-
-    loops.run([SigningRequestCleaner], scenario)
 
 
 def make_token(expires_s: float | None = None, **fields: str) -> dict[str, Any]:
@@ -73,11 +71,11 @@ def test_signature_is_a_detached_jws() -> None:
     assert jwt.PyJWS().decode(whole, secret, algorithms=["HS256"]) == b"hello"
 
 
-def test_cluster_info_is_signed_by_every_valid_token(loops: Any) -> None:
+async def test_cluster_info_is_signed_by_every_valid_token(loops: Any) -> None:
     def keys() -> list[str]:
         return sorted(loops.api.one(CONFIG_MAP, "cluster-info", "kube-public")["data"])
 
-    async def scenario() -> None:
+    async with loops.started([BootstrapSigner, BootstrapTokenCleaner]):
         meta = {"name": "cluster-info", "namespace": "kube-public"}
         loops.api.put(CONFIG_MAP, {"metadata": meta, "data": {"kubeconfig": "x", "jws-kubeconfig-gone": "y"}})
         loops.api.put(SECRET, make_token(NOW_S + 100))
@@ -87,10 +85,8 @@ def test_cluster_info_is_signed_by_every_valid_token(loops: Any) -> None:
         assert loops.api.all(SECRET) == []
         assert keys() == ["kubeconfig"]
 
-    loops.run([BootstrapSigner, BootstrapTokenCleaner], scenario)
 
-
-def test_an_unused_token_is_declared_invalid_and_a_year_later_deleted(loops: Any) -> None:
+async def test_an_unused_token_is_declared_invalid_and_a_year_later_deleted(loops: Any) -> None:
     day, year = 86400.0, 365 * 86400.0
 
     def put(name: str, **labels: str) -> None:
@@ -102,7 +98,7 @@ def test_an_unused_token_is_declared_invalid_and_a_year_later_deleted(loops: Any
     def names() -> list[str]:
         return [secret["metadata"]["name"] for secret in loops.api.all(SECRET)]
 
-    async def scenario() -> None:
+    async with loops.started([LegacyTokenCleaner]):
         secrets = [{"name": name} for name in ("idle", "busy", "mounted")]
         loops.api.put(SERVICE_ACCOUNT, {"metadata": {"name": "bot", "namespace": "default"}, "secrets": secrets})
         volumes = [{"name": "v", "secret": {"secretName": "mounted"}}]
@@ -123,5 +119,3 @@ def test_an_unused_token_is_declared_invalid_and_a_year_later_deleted(loops: Any
         put("idle", **{LABEL_TOKEN_INVALID_SINCE: timestamp(NOW_S - year - 3 * day)[:10]})
         await loops.settle(day + 60)
         assert names() == ["busy", "made-by-hand", "mounted"]
-
-    loops.run([LegacyTokenCleaner], scenario)

@@ -2,7 +2,7 @@
 
 import asyncio
 import copy
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
@@ -72,203 +72,173 @@ class Cluster:
         return {**pod, "spec": spec, "status": {**(pod.get("status") or {}), **status}}
 
 
-def run(scenario: Callable[[Cluster], Awaitable[None]]) -> None:
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            manager = ControllerManager(Judged(plane.client), plane.virtual, settings=Settings(root_ca_pem="PEM"))
-            task = asyncio.ensure_future(manager.run())
-            cluster = Cluster(plane)
-            await cluster.settle()
-            ready = {"conditions": [{"type": "Ready", "status": "True"}]}
-            await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}, "status": ready})
-            await cluster.settle()
-            try:
-                await scenario(cluster)
-            finally:
-                task.cancel()
-                await asyncio.gather(task, return_exceptions=True)
-
-    asyncio.run(main())
-
-
-def test_a_deployment_rolls_and_its_endpoints_follow() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        await cluster.create(SERVICE, "web", spec={"selector": {"app": "web"}, "ports": [{"port": 80}]})
-        await cluster.create(DEPLOYMENT, "web", spec={"replicas": 2, "selector": SELECTOR, "template": TEMPLATE})
+@pytest.fixture
+async def cluster() -> AsyncIterator[Cluster]:
+    async with ControlPlane() as plane:
+        manager = ControllerManager(Judged(plane.client), plane.virtual, settings=Settings(root_ca_pem="PEM"))
+        task = asyncio.ensure_future(manager.run())
+        cluster = Cluster(plane)
         await cluster.settle()
-        for _ in range(3):
-            await cluster.be_the_node()
-        deployment = await cluster.client.get(DEPLOYMENT, "web", "default")
-        assert deployment["status"]["availableReplicas"] == 2
-        (found,) = await cluster.all(ENDPOINT_SLICE)
-        assert len(found["endpoints"]) == 2
-        patch = {"spec": {"template": {"spec": {"containers": [{**TEMPLATE["spec"]["containers"][0], "image": "v2"}]}}}}
-        await cluster.client.patch(DEPLOYMENT, "web", patch, "default")
-        for _ in range(8):
-            await cluster.be_the_node()
-        assert {p["spec"]["containers"][0]["image"] for p in await cluster.all(POD)} == {"v2"}
-        assert sorted(rs["spec"]["replicas"] for rs in await cluster.all(REPLICA_SET)) == [0, 2]
-        await cluster.client.delete(DEPLOYMENT, "web", "default", propagation="Background")
+        ready = {"conditions": [{"type": "Ready", "status": "True"}]}
+        await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}, "status": ready})
         await cluster.settle()
-        for _ in range(3):
-            await cluster.be_the_node()
-        assert await cluster.all(REPLICA_SET) == await cluster.all(POD) == []
-        await cluster.client.delete(SERVICE, "web", "default")
-        await cluster.settle()
-        assert await cluster.all(ENDPOINT_SLICE) == []
-        assert all(name_of(e) != "web" for e in await cluster.all(ENDPOINTS))
-
-    run(scenario)
+        try:
+            yield cluster
+        finally:
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
 
 
-def test_every_workload_settles_and_then_nothing_is_written() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        claims = [
-            {
-                "metadata": {"name": "data"},
-                "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
-            }
-        ]
-        labelled = {
-            "selector": {"matchLabels": {"app": "db"}},
-            "template": TEMPLATE | {"metadata": {"labels": {"app": "db"}}},
+async def test_a_deployment_rolls_and_its_endpoints_follow(cluster) -> None:
+    await cluster.create(SERVICE, "web", spec={"selector": {"app": "web"}, "ports": [{"port": 80}]})
+    await cluster.create(DEPLOYMENT, "web", spec={"replicas": 2, "selector": SELECTOR, "template": TEMPLATE})
+    await cluster.settle()
+    for _ in range(3):
+        await cluster.be_the_node()
+    deployment = await cluster.client.get(DEPLOYMENT, "web", "default")
+    assert deployment["status"]["availableReplicas"] == 2
+    (found,) = await cluster.all(ENDPOINT_SLICE)
+    assert len(found["endpoints"]) == 2
+    patch = {"spec": {"template": {"spec": {"containers": [{**TEMPLATE["spec"]["containers"][0], "image": "v2"}]}}}}
+    await cluster.client.patch(DEPLOYMENT, "web", patch, "default")
+    for _ in range(8):
+        await cluster.be_the_node()
+    assert {p["spec"]["containers"][0]["image"] for p in await cluster.all(POD)} == {"v2"}
+    assert sorted(rs["spec"]["replicas"] for rs in await cluster.all(REPLICA_SET)) == [0, 2]
+    await cluster.client.delete(DEPLOYMENT, "web", "default", propagation="Background")
+    await cluster.settle()
+    for _ in range(3):
+        await cluster.be_the_node()
+    assert await cluster.all(REPLICA_SET) == await cluster.all(POD) == []
+    await cluster.client.delete(SERVICE, "web", "default")
+    await cluster.settle()
+    assert await cluster.all(ENDPOINT_SLICE) == []
+    assert all(name_of(e) != "web" for e in await cluster.all(ENDPOINTS))
+
+
+async def test_every_workload_settles_and_then_nothing_is_written(cluster) -> None:
+    claims = [
+        {
+            "metadata": {"name": "data"},
+            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
         }
-        await cluster.create(
-            STATEFUL_SET, "db", spec={"replicas": 2, "serviceName": "db", "volumeClaimTemplates": claims, **labelled}
-        )
-        agent = {
-            "selector": {"matchLabels": {"app": "agent"}},
-            "template": TEMPLATE | {"metadata": {"labels": {"app": "agent"}}},
-        }
-        await cluster.create(DAEMON_SET, "agent", spec=agent)
-        await cluster.create(DEPLOYMENT, "web", spec={"replicas": 2, "selector": SELECTOR, "template": TEMPLATE})
-        for _ in range(6):
-            await cluster.be_the_node()
-        names = sorted(name_of(p) for p in await cluster.all(POD))
-        assert [n for n in names if n.startswith("db")] == ["db-0", "db-1"]
-        assert len(names) == 5
-        assert len(await cluster.all(PERSISTENT_VOLUME_CLAIM)) == 2
-        assert (await cluster.client.get(STATEFUL_SET, "db", "default"))["status"]["readyReplicas"] == 2
-        assert (await cluster.client.get(DAEMON_SET, "agent", "default"))["status"]["numberReady"] == 1
-        await cluster.settle(60)  # the node is silent, and its status says so
-        before = await cluster.plane.storage.revision()
-        await cluster.settle(30)
-        assert await cluster.plane.storage.revision() == before
-
-    run(scenario)
+    ]
+    labelled = {
+        "selector": {"matchLabels": {"app": "db"}},
+        "template": TEMPLATE | {"metadata": {"labels": {"app": "db"}}},
+    }
+    await cluster.create(
+        STATEFUL_SET, "db", spec={"replicas": 2, "serviceName": "db", "volumeClaimTemplates": claims, **labelled}
+    )
+    agent = {
+        "selector": {"matchLabels": {"app": "agent"}},
+        "template": TEMPLATE | {"metadata": {"labels": {"app": "agent"}}},
+    }
+    await cluster.create(DAEMON_SET, "agent", spec=agent)
+    await cluster.create(DEPLOYMENT, "web", spec={"replicas": 2, "selector": SELECTOR, "template": TEMPLATE})
+    for _ in range(6):
+        await cluster.be_the_node()
+    names = sorted(name_of(p) for p in await cluster.all(POD))
+    assert [n for n in names if n.startswith("db")] == ["db-0", "db-1"]
+    assert len(names) == 5
+    assert len(await cluster.all(PERSISTENT_VOLUME_CLAIM)) == 2
+    assert (await cluster.client.get(STATEFUL_SET, "db", "default"))["status"]["readyReplicas"] == 2
+    assert (await cluster.client.get(DAEMON_SET, "agent", "default"))["status"]["numberReady"] == 1
+    await cluster.settle(60)  # the node is silent, and its status says so
+    before = await cluster.plane.storage.revision()
+    await cluster.settle(30)
+    assert await cluster.plane.storage.revision() == before
 
 
 @pytest.mark.parametrize("resource", [STATEFUL_SET, DAEMON_SET, DEPLOYMENT], ids=lambda resource: resource.kind)
-def test_an_owner_deleted_alone_and_applied_again_keeps_its_pods(resource: Resource) -> None:
+async def test_an_owner_deleted_alone_and_applied_again_keeps_its_pods(cluster, resource: Resource) -> None:
     """This is the usual way to change immutable fields."""
-
-    async def scenario(cluster: Cluster) -> None:
-        spec = {"selector": SELECTOR, "template": TEMPLATE}
-        await cluster.create(resource, "web", spec=spec)
-        for _ in range(4):
-            await cluster.be_the_node()
-        before = {uid_of(pod) for pod in await cluster.all(POD)}
-        assert len(before) == 1
-        await cluster.client.delete(resource, "web", "default", propagation="Orphan")
-        await cluster.settle(5)
-        assert await cluster.all(resource) == []
-        await cluster.create(resource, "web", spec=spec)
-        for _ in range(6):
-            await cluster.be_the_node()
-        (pod,) = await cluster.all(POD)
-        (owner,) = await cluster.all(resource)
-        assert uid_of(pod) in before
-        owned = [r for r in await cluster.all(CONTROLLER_REVISION) if uid_of(owner) in str(r["metadata"])]
-        assert len(owned) == len(await cluster.all(CONTROLLER_REVISION)) == (resource is not DEPLOYMENT)
-
-    run(scenario)
-
-
-def test_a_job_completes_and_its_pods_go_with_it() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}
-        await cluster.create(JOB, "work", spec={"completions": 2, "parallelism": 2, "template": template})
-        await cluster.settle()
+    spec = {"selector": SELECTOR, "template": TEMPLATE}
+    await cluster.create(resource, "web", spec=spec)
+    for _ in range(4):
         await cluster.be_the_node()
-        for pod in await cluster.all(POD):
-            pod = await cluster.client.get(POD, name_of(pod), "default")
-            await cluster.client.update(
-                POD, {**pod, "status": {**pod["status"], "phase": "Succeeded"}}, subresource="status"
-            )
-        await cluster.settle(5)
-        job = await cluster.client.get(JOB, "work", "default")
-        assert condition_is(job, "Complete") and job["status"]["succeeded"] == 2
-        await cluster.client.delete(JOB, "work", "default", propagation="Foreground")
-        await cluster.settle(5)
-        assert await cluster.all(POD) == await cluster.all(JOB) == []
-
-    run(scenario)
-
-
-def test_a_namespace_ends_although_pods_have_left_their_job() -> None:
-    """One pod left by a change of its labels, the others because their Job was deleted alone."""
-
-    async def scenario(cluster: Cluster) -> None:
-        await cluster.create(NAMESPACE, "team")
-        await cluster.settle()
-        template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}
-        spec = {"completions": 4, "parallelism": 4, "template": template}
-        await cluster.create(JOB, "work", "team", spec=spec)
-        await cluster.settle()
-        pods = await cluster.all(POD, "team")
-        assert len(pods) == 4
-        labels = dict.fromkeys(pods[0]["metadata"]["labels"])
-        await cluster.client.patch(POD, name_of(pods[0]), {"metadata": {"labels": labels}}, "team")
-        await cluster.settle()
-        assert len(await cluster.all(POD, "team")) == 5
-        await cluster.client.delete(JOB, "work", "team", propagation="Orphan")
-        await cluster.settle(5)
-        left = await cluster.all(POD, "team")
-        assert len(left) == 5 and await cluster.all(JOB, "team") == []
-        assert not any({"finalizers", "ownerReferences"} & p["metadata"].keys() for p in left)
-        await cluster.client.delete(NAMESPACE, "team")
-        await cluster.settle(20)
-        assert "team" not in {name_of(n) for n in await cluster.all(NAMESPACE)}
-
-    run(scenario)
+    before = {uid_of(pod) for pod in await cluster.all(POD)}
+    assert len(before) == 1
+    await cluster.client.delete(resource, "web", "default", propagation="Orphan")
+    await cluster.settle(5)
+    assert await cluster.all(resource) == []
+    await cluster.create(resource, "web", spec=spec)
+    for _ in range(6):
+        await cluster.be_the_node()
+    (pod,) = await cluster.all(POD)
+    (owner,) = await cluster.all(resource)
+    assert uid_of(pod) in before
+    owned = [r for r in await cluster.all(CONTROLLER_REVISION) if uid_of(owner) in str(r["metadata"])]
+    assert len(owned) == len(await cluster.all(CONTROLLER_REVISION)) == (resource is not DEPLOYMENT)
 
 
-def test_a_cronjob_starts_jobs() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}
-        spec = {"schedule": "* * * * *", "jobTemplate": {"spec": {"template": template}}}
-        await cluster.create(CRON_JOB, "tick", spec=spec)
-        await cluster.settle(130)
-        assert len(await cluster.all(JOB)) == 2
-
-    run(scenario)
-
-
-def test_namespace_gets_default_content_and_is_emptied_on_deletion() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        await cluster.create(NAMESPACE, "team")
-        await cluster.settle()
-        assert [name_of(a) for a in await cluster.all(SERVICE_ACCOUNT, "team")] == ["default"]
-        assert [name_of(c) for c in await cluster.all(CONFIG_MAP, "team")] == ["kube-root-ca.crt"]
-        await cluster.create(
-            DEPLOYMENT, "web", "team", spec={"replicas": 2, "selector": SELECTOR, "template": TEMPLATE}
+async def test_a_job_completes_and_its_pods_go_with_it(cluster) -> None:
+    template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}
+    await cluster.create(JOB, "work", spec={"completions": 2, "parallelism": 2, "template": template})
+    await cluster.settle()
+    await cluster.be_the_node()
+    for pod in await cluster.all(POD):
+        pod = await cluster.client.get(POD, name_of(pod), "default")
+        await cluster.client.update(
+            POD, {**pod, "status": {**pod["status"], "phase": "Succeeded"}}, subresource="status"
         )
-        await cluster.settle()
-        assert len(await cluster.all(POD, "team")) == 2
-        await cluster.client.delete(NAMESPACE, "team")
-        await cluster.settle(20)
-        try:
-            left = await cluster.client.get(NAMESPACE, "team")
-        except NotFound:
-            left = None
-        assert left is None, left
-        assert await cluster.all(POD, "team") == await cluster.all(CONFIG_MAP, "team") == []
-
-    run(scenario)
+    await cluster.settle(5)
+    job = await cluster.client.get(JOB, "work", "default")
+    assert condition_is(job, "Complete") and job["status"]["succeeded"] == 2
+    await cluster.client.delete(JOB, "work", "default", propagation="Foreground")
+    await cluster.settle(5)
+    assert await cluster.all(POD) == await cluster.all(JOB) == []
 
 
-def test_node_gets_its_pod_cidr() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        assert (await cluster.client.get(NODE, "node-1"))["spec"]["podCIDR"] == "10.244.0.0/24"
+async def test_a_namespace_ends_although_pods_have_left_their_job(cluster) -> None:
+    """One pod left by a change of its labels, the others because their Job was deleted alone."""
+    await cluster.create(NAMESPACE, "team")
+    await cluster.settle()
+    template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}
+    spec = {"completions": 4, "parallelism": 4, "template": template}
+    await cluster.create(JOB, "work", "team", spec=spec)
+    await cluster.settle()
+    pods = await cluster.all(POD, "team")
+    assert len(pods) == 4
+    labels = dict.fromkeys(pods[0]["metadata"]["labels"])
+    await cluster.client.patch(POD, name_of(pods[0]), {"metadata": {"labels": labels}}, "team")
+    await cluster.settle()
+    assert len(await cluster.all(POD, "team")) == 5
+    await cluster.client.delete(JOB, "work", "team", propagation="Orphan")
+    await cluster.settle(5)
+    left = await cluster.all(POD, "team")
+    assert len(left) == 5 and await cluster.all(JOB, "team") == []
+    assert not any({"finalizers", "ownerReferences"} & p["metadata"].keys() for p in left)
+    await cluster.client.delete(NAMESPACE, "team")
+    await cluster.settle(20)
+    assert "team" not in {name_of(n) for n in await cluster.all(NAMESPACE)}
 
-    run(scenario)
+
+async def test_a_cronjob_starts_jobs(cluster) -> None:
+    template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}
+    spec = {"schedule": "* * * * *", "jobTemplate": {"spec": {"template": template}}}
+    await cluster.create(CRON_JOB, "tick", spec=spec)
+    await cluster.settle(130)
+    assert len(await cluster.all(JOB)) == 2
+
+
+async def test_namespace_gets_default_content_and_is_emptied_on_deletion(cluster) -> None:
+    await cluster.create(NAMESPACE, "team")
+    await cluster.settle()
+    assert [name_of(a) for a in await cluster.all(SERVICE_ACCOUNT, "team")] == ["default"]
+    assert [name_of(c) for c in await cluster.all(CONFIG_MAP, "team")] == ["kube-root-ca.crt"]
+    await cluster.create(DEPLOYMENT, "web", "team", spec={"replicas": 2, "selector": SELECTOR, "template": TEMPLATE})
+    await cluster.settle()
+    assert len(await cluster.all(POD, "team")) == 2
+    await cluster.client.delete(NAMESPACE, "team")
+    await cluster.settle(20)
+    try:
+        left = await cluster.client.get(NAMESPACE, "team")
+    except NotFound:
+        left = None
+    assert left is None, left
+    assert await cluster.all(POD, "team") == await cluster.all(CONFIG_MAP, "team") == []
+
+
+async def test_node_gets_its_pod_cidr(cluster) -> None:
+    assert (await cluster.client.get(NODE, "node-1"))["spec"]["podCIDR"] == "10.244.0.0/24"

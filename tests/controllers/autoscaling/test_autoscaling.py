@@ -25,11 +25,11 @@ from kajitori.upstream.features import using
 from tests.support.controllers.autoscaled import (
     NOW_S,
     Adapters,
+    autoscaling,
     be_the_replicaset,
     condition,
     make_autoscaler,
     make_pod,
-    run,
     size,
     start,
 )
@@ -156,10 +156,10 @@ def test_custom_scaling_policies() -> None:
     assert limit(frozen, 6, 1, ScalingHistory(), NOW_S).replicas == 6
 
 
-def test_scales_up_under_load_and_down_after_stabilization(loops: Any) -> None:
+async def test_scales_up_under_load_and_down_after_stabilization(loops: Any) -> None:
     metrics = Adapters(loops)
 
-    async def scenario() -> None:
+    async with autoscaling(loops):
         start(loops, 2, make_autoscaler())
         await loops.settle(16)
         assert size(loops) == 4
@@ -186,7 +186,6 @@ def test_scales_up_under_load_and_down_after_stabilization(loops: Any) -> None:
         await loops.settle(400)
         assert size(loops) == 1
 
-    run(loops, scenario)
     assert any(e.startswith("SuccessfulRescale: New size: 4; reason: cpu resource") for e in loops.api.events())
 
 
@@ -244,7 +243,9 @@ def served(value: str, name: str = "") -> dict[str, Any]:
     ],
     ids=["pods", "object", "external"],
 )
-def test_metrics_of_adapters_count(loops: Any, metric: Any, path: str, query: Any, items: Any, shown: Any) -> None:
+async def test_metrics_of_adapters_count(
+    loops: Any, metric: Any, path: str, query: Any, items: Any, shown: Any
+) -> None:
     adapters = Adapters(loops)
     versions = [{"groupVersion": "custom.metrics.k8s.io/v1beta1", "version": "v1beta1"}]
     adapters.responses = {
@@ -252,15 +253,13 @@ def test_metrics_of_adapters_count(loops: Any, metric: Any, path: str, query: An
         path: {"items": items},
     }
 
-    async def scenario() -> None:
+    async with autoscaling(loops):
         start(loops, 2, make_autoscaler(metrics=[metric]))
         await loops.settle(20)
         assert size(loops) == 3
         assert (path, query) in adapters.asked
         (found,) = loops.api.one(HORIZONTAL_POD_AUTOSCALER, "web")["status"]["currentMetrics"]
         assert (found["type"], found[metric["type"].lower()]["current"]) == (metric["type"], shown)
-
-    run(loops, scenario)
 
 
 GROUP = {
@@ -270,11 +269,11 @@ GROUP = {
 }
 
 
-def test_missing_adapter_is_reported_in_a_condition(loops: Any) -> None:
+async def test_missing_adapter_is_reported_in_a_condition(loops: Any) -> None:
     Adapters(loops)
     pods = {"metric": {"name": "rps"}, "target": {"type": "AverageValue", "averageValue": "10"}}
 
-    async def scenario() -> None:
+    async with autoscaling(loops):
         start(loops, 2, make_autoscaler(metrics=[{"type": "Pods", "pods": pods}]))
         await loops.settle(16)
         assert size(loops) == 2
@@ -285,19 +284,15 @@ def test_missing_adapter_is_reported_in_a_condition(loops: Any) -> None:
             "custom metrics API: no custom metrics API (custom.metrics.k8s.io) registered",
         )
 
-    run(loops, scenario)
 
-
-def test_a_target_is_found_by_group_and_kind_whatever_its_version(loops: Any) -> None:
+async def test_a_target_is_found_by_group_and_kind_whatever_its_version(loops: Any) -> None:
     Adapters(loops)
 
-    async def scenario() -> None:
+    async with autoscaling(loops):
         reference = {"apiVersion": "apps/v1beta1", "kind": "Deployment", "name": "web"}
         start(loops, 2, make_autoscaler(scaleTargetRef=reference))
         await loops.settle(16)
         assert size(loops) == 4
-
-    run(loops, scenario)
 
 
 @pytest.mark.parametrize(
@@ -308,8 +303,8 @@ def test_a_target_is_found_by_group_and_kind_whatever_its_version(loops: Any) ->
         ({"apiVersion": "a/b/c"}, "unexpected GroupVersion string: a/b/c"),
     ],
 )
-def test_missing_target_is_reported(loops: Any, target: dict[str, str], message: str) -> None:
-    async def scenario() -> None:
+async def test_missing_target_is_reported(loops: Any, target: dict[str, str], message: str) -> None:
+    async with autoscaling(loops):
         reference = {"kind": "Deployment", "name": "web", **target}
         loops.api.put(HORIZONTAL_POD_AUTOSCALER, make_autoscaler(scaleTargetRef=reference))
         await loops.settle(16)
@@ -319,13 +314,11 @@ def test_missing_target_is_reported(loops: Any, target: dict[str, str], message:
             f"the HPA controller was unable to get the target's current scale: {message}",
         )
 
-    run(loops, scenario)
 
-
-def test_ambiguous_selector_disables_both_autoscalers(loops: Any) -> None:
+async def test_ambiguous_selector_disables_both_autoscalers(loops: Any) -> None:
     Adapters(loops)
 
-    async def scenario() -> None:
+    async with autoscaling(loops):
         start(loops, 2, make_autoscaler("one"))
         await loops.settle(16)
         assert size(loops) == 4
@@ -342,10 +335,8 @@ def test_ambiguous_selector_disables_both_autoscalers(loops: Any) -> None:
         await loops.settle(16)
         assert condition(loops, "ScalingActive", "one")[0] == "True"
 
-    run(loops, scenario)
 
-
-def test_target_is_scaled_despite_concurrent_writes(loops: Any) -> None:
+async def test_target_is_scaled_despite_concurrent_writes(loops: Any) -> None:
     Adapters(loops)
     rejections = [Conflict("the object has been modified")] * 2
 
@@ -353,16 +344,14 @@ def test_target_is_scaled_despite_concurrent_writes(loops: Any) -> None:
         if verb == "update" and resource is DEPLOYMENT and rejections:
             raise rejections.pop()
 
-    async def scenario() -> None:
+    async with autoscaling(loops):
         loops.api.reject = reject
         start(loops, 2, make_autoscaler())
         await loops.settle(16)
         assert size(loops) == 4
 
-    run(loops, scenario)
 
-
-def test_a_target_scales_to_zero_and_back_unless_a_user_has_stopped_it(loops: Any) -> None:
+async def test_a_target_scales_to_zero_and_back_unless_a_user_has_stopped_it(loops: Any) -> None:
     adapters, path = Adapters(loops), f"{EXTERNAL}/namespaces/default/queue"
     metric = {"type": "External", "external": {"metric": {"name": "queue"}, "target": {"type": "Value", "value": "10"}}}
 
@@ -371,11 +360,9 @@ def test_a_target_scales_to_zero_and_back_unless_a_user_has_stopped_it(loops: An
         await loops.settle(20 if int(length) else 400)
         return size(loops)
 
-    async def scenario() -> None:
-        start(loops, 2, make_autoscaler(metrics=[metric], minReplicas=0))
-        assert [await size_with("0"), await size_with("10")] == [0, 1]
-        await loops.api.patch(DEPLOYMENT, "web", {"spec": {"replicas": 0}}, "default")
-        assert await size_with("10") == 0
-
     with using(read_features("1.37")):
-        run(loops, scenario)
+        async with autoscaling(loops):
+            start(loops, 2, make_autoscaler(metrics=[metric], minReplicas=0))
+            assert [await size_with("0"), await size_with("10")] == [0, 1]
+            await loops.api.patch(DEPLOYMENT, "web", {"spec": {"replicas": 0}}, "default")
+            assert await size_with("10") == 0

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.controllers.autoscaled import Adapters, be_the_replicaset, make_autoscaler, run, size, start
+from tests.support.controllers.autoscaled import Adapters, autoscaling, be_the_replicaset, make_autoscaler, size, start
 
 PER_POD_M = 50
 """A pod's usage at which the autoscaler keeps the size."""
@@ -24,11 +24,11 @@ OFF = {"selectPolicy": "Disabled"}
 EAGER = {"stabilizationWindowSeconds": 0}
 
 
-def sizes(loops: Any, behavior: Any, *loads: tuple[int, int], begin: int) -> list[int]:
+async def sizes(loops: Any, behavior: Any, *loads: tuple[int, int], begin: int) -> list[int]:
     """The size after every minute; each of `loads` is a number of needed pods, and the minutes for which that holds."""
     metrics, seen = Adapters(loops), []
 
-    async def scenario() -> None:
+    async with autoscaling(loops):
         start(loops, begin, make_autoscaler(behavior=behavior))
         metrics.load_m = begin * PER_POD_M
         await loops.settle(MINUTE)
@@ -40,7 +40,6 @@ def sizes(loops: Any, behavior: Any, *loads: tuple[int, int], begin: int) -> lis
                     await loops.settle(5)
                 seen.append(size(loops))
 
-    run(loops, scenario)
     return seen
 
 
@@ -71,10 +70,10 @@ def sizes(loops: Any, behavior: Any, *loads: tuple[int, int], begin: int) -> lis
         "one more every two minutes",
     ],
 )
-def test_scaling_rate_limits(loops: Any, behavior: Any, begin: int, loads: Any, expected: list[int]) -> None:
-    assert sizes(loops, behavior, *loads, begin=begin) == expected
+async def test_scaling_rate_limits(loops: Any, behavior: Any, begin: int, loads: Any, expected: list[int]) -> None:
+    assert await sizes(loops, behavior, *loads, begin=begin) == expected
 
 
-def test_tolerances_may_differ_by_direction(loops: Any) -> None:
+async def test_tolerances_may_differ_by_direction(loops: Any) -> None:
     behavior = {"scaleUp": {"tolerance": "0.05"}, "scaleDown": {"tolerance": "0.9", **EAGER}}
-    assert sizes(loops, behavior, (4, 1), (2, 2), begin=3) == [4, 4, 4]
+    assert await sizes(loops, behavior, (4, 1), (2, 2), begin=3) == [4, 4, 4]

@@ -183,8 +183,8 @@ def finish(loops: Any, name: str) -> None:
     loops.api.edit(JOB, name, lambda j: j.update(status=done))
 
 
-def test_schedule_runs_for_a_whole_day(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_schedule_runs_for_a_whole_day(loops: Any) -> None:
+    async with loops.started([CronJobController]):
         cronjob = make_cronjob("0 */6 * * *")
         cronjob["metadata"]["creationTimestamp"] = loops.now()
         loops.api.put(CRON_JOB, cronjob)
@@ -204,12 +204,11 @@ def test_schedule_runs_for_a_whole_day(loops: Any) -> None:
         assert "active" not in status
         assert status["lastSuccessfulTime"] and status["lastScheduleTime"]
 
-    loops.run([CronJobController], scenario)
     assert any(e.startswith("SawCompletedJob: Saw completed job: tick-") for e in loops.api.events())
 
 
-def test_schedule_change_starts_no_job_until_its_next_time(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_schedule_change_starts_no_job_until_its_next_time(loops: Any) -> None:
+    async with loops.started([CronJobController]):
         cronjob = make_cronjob("0 23 * * *")
         cronjob["metadata"]["creationTimestamp"] = timestamp(loops.clock.now() - 3 * 3600)
         loops.api.put(CRON_JOB, cronjob)
@@ -222,11 +221,9 @@ def test_schedule_change_starts_no_job_until_its_next_time(loops: Any) -> None:
         await loops.settle(60)
         assert len(loops.api.all(JOB)) == 1
 
-    loops.run([CronJobController], scenario)
 
-
-def test_change_to_an_impossible_schedule_is_reported(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_change_to_an_impossible_schedule_is_reported(loops: Any) -> None:
+    async with loops.started([CronJobController]):
         cronjob = make_cronjob("0 23 * * *")
         cronjob["metadata"]["creationTimestamp"] = timestamp(loops.clock.now() - 600)
         loops.api.put(CRON_JOB, cronjob)
@@ -234,24 +231,22 @@ def test_change_to_an_impossible_schedule_is_reported(loops: Any) -> None:
         loops.api.edit(CRON_JOB, "tick", lambda c: c["spec"].update(schedule="59 23 31 2 *"))
         await loops.settle()
 
-    loops.run([CronJobController], scenario)
     assert any(event.startswith("InvalidSchedule: ") for event in loops.api.events())
 
 
-def test_unexpected_job_is_reported(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_unexpected_job_is_reported(loops: Any) -> None:
+    async with loops.started([CronJobController]):
         created = loops.api.put(CRON_JOB, make_cronjob("0 0 1 1 *", last="2027-01-01 00:00:00"))
         manual = {"name": "by-hand", "namespace": "default", "ownerReferences": [owner_reference(created)]}
         loops.api.put(JOB, {"metadata": manual, "spec": {}})
         await loops.settle()
         assert "active" not in loops.api.one(CRON_JOB, "tick")["status"]
 
-    loops.run([CronJobController], scenario)
     assert "UnexpectedJob: Saw a job that the controller did not create or forgot: by-hand" in loops.api.events()
 
 
-def test_suspended_cronjob_is_idle_and_a_bad_time_zone_is_reported(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_suspended_cronjob_is_idle_and_a_bad_time_zone_is_reported(loops: Any) -> None:
+    async with loops.started([CronJobController]):
         suspended = make_cronjob("* * * * *", suspend=True)
         suspended["metadata"]["creationTimestamp"] = loops.now()
         loops.api.put(CRON_JOB, suspended)
@@ -261,7 +256,6 @@ def test_suspended_cronjob_is_idle_and_a_bad_time_zone_is_reported(loops: Any) -
         await loops.settle(120)
         assert loops.api.all(JOB) == []
 
-    loops.run([CronJobController], scenario)
     assert 'UnknownTimeZone: invalid timeZone: "Moon/Base": unknown time zone Moon/Base' in loops.api.events()
 
 

@@ -165,8 +165,8 @@ def test_on_delete_leaves_old_pods_alone() -> None:
     ) == ([], [])
 
 
-def test_daemons_follow_nodes_and_updates_roll(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_daemons_follow_nodes_and_updates_roll(loops: Any) -> None:
+    async with loops.started([DaemonSetController]):
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
         loops.api.put(DAEMON_SET, make_set())
@@ -207,10 +207,8 @@ def test_daemons_follow_nodes_and_updates_roll(loops: Any) -> None:
         await loops.run_pods()
         assert len(loops.api.all(POD)) == 2
 
-    loops.run([DaemonSetController], scenario)
 
-
-def test_failing_pod_is_recreated_with_backoff(loops: Any) -> None:
+async def test_failing_pod_is_recreated_with_backoff(loops: Any) -> None:
     async def fail_all() -> None:
         for p in loops.api.all(POD):
             if (p.get("status") or {}).get("phase") != "Failed" and "deletionTimestamp" not in p["metadata"]:
@@ -222,7 +220,7 @@ def test_failing_pod_is_recreated_with_backoff(loops: Any) -> None:
                 loops.api.remove(POD, p["metadata"]["name"])
         await loops.settle()
 
-    async def scenario() -> None:
+    async with loops.started([DaemonSetController]):
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(DAEMON_SET, make_set())
         await loops.settle()
@@ -231,12 +229,11 @@ def test_failing_pod_is_recreated_with_backoff(loops: Any) -> None:
         created = sum(c[:2] == ("create", "pods") for c in loops.api.calls)
         assert 4 <= created <= 7
 
-    loops.run([DaemonSetController], scenario)
     assert loops.api.list_warnings() == {"FailedDaemonPod"}
 
 
-def test_a_failed_pod_does_not_hold_up_the_update(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_failed_pod_does_not_hold_up_the_update(loops: Any) -> None:
+    async with loops.started([DaemonSetController]):
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(DAEMON_SET, make_set())
         await loops.settle()
@@ -253,13 +250,10 @@ def test_a_failed_pod_does_not_hold_up_the_update(loops: Any) -> None:
         assert "deletionTimestamp" in loops.api.one(POD, failed["metadata"]["name"])["metadata"]
         assert [p["spec"]["containers"][0]["image"] for p in loops.api.all(POD)] == ["v1", "v2"]
 
-    loops.run([DaemonSetController], scenario)
 
-
-def test_equal_revisions_become_one_without_a_restart(loops: Any) -> None:
+async def test_equal_revisions_become_one_without_a_restart(loops: Any) -> None:
     """A set that adopts an earlier one's revisions may already have created its own."""
-
-    async def scenario() -> None:
+    async with loops.started([DaemonSetController]):
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(DAEMON_SET, make_set())
         await loops.settle()
@@ -276,5 +270,3 @@ def test_equal_revisions_become_one_without_a_restart(loops: Any) -> None:
         assert pod_after["metadata"]["uid"] == pod_before["metadata"]["uid"]
         assert pod_after["metadata"]["labels"]["controller-revision-hash"] == "earlier"
         assert revision["metadata"]["name"] == "agent-earlier"
-
-    loops.run([DaemonSetController], scenario)

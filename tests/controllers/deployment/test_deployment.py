@@ -162,8 +162,8 @@ def images(loops: Any) -> list[str]:
     return sorted(p["spec"]["containers"][0]["image"] for p in loops.api.all(POD))
 
 
-def test_a_rollout_replaces_every_pod_and_is_complete(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_rollout_replaces_every_pod_and_is_complete(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(DEPLOYMENT, make_deployment(3))
         await loops.settle()
         await rolled_out(loops, 2)
@@ -192,16 +192,15 @@ def test_a_rollout_replaces_every_pod_and_is_complete(loops: Any) -> None:
         assert progressing["message"].endswith("has successfully progressed.")
         assert (available["status"], available["reason"]) == ("True", "MinimumReplicasAvailable")
 
-    loops.run(LOOPS, scenario)
     scaled = [e for e in loops.api.events() if e.startswith("ScalingReplicaSet")]
     assert scaled[0].startswith("ScalingReplicaSet: Scaled up replica set web-") and scaled[0].endswith(" from 0 to 3")
     assert scaled[-1].endswith(" from 1 to 0")
 
 
-def test_rollout_respects_max_unavailable_and_max_surge(loops: Any) -> None:
+async def test_rollout_respects_max_unavailable_and_max_surge(loops: Any) -> None:
     seen: list[tuple[int, int]] = []
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(DEPLOYMENT, make_deployment(6, "25%", "25%"))
         await loops.settle()
         await rolled_out(loops, 2)
@@ -214,13 +213,12 @@ def test_rollout_respects_max_unavailable_and_max_surge(loops: Any) -> None:
             await loops.run_pods()
         assert images(loops) == ["v2"] * 6
 
-    loops.run(LOOPS, scenario)
     assert min(ready for ready, _ in seen) >= 5
     assert max(live for _, live in seen) <= 8
 
 
-def test_one_write_updates_revision_progress_and_availability(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_one_write_updates_revision_progress_and_availability(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(DEPLOYMENT, make_deployment(3))
         await loops.settle()
         deployment = loops.api.one(DEPLOYMENT, "web")
@@ -229,11 +227,9 @@ def test_one_write_updates_revision_progress_and_availability(loops: Any) -> Non
         # One update when the ReplicaSet is created, one when its pods are.
         assert [call[0] for call in loops.api.calls if call[1] == "deployments" and call[0] != "list"] == ["update"] * 2
 
-    loops.run(LOOPS, scenario)
 
-
-def test_bad_image_stalls_the_rollout_and_undo_recovers(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_bad_image_stalls_the_rollout_and_undo_recovers(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(DEPLOYMENT, make_deployment(3))
         await loops.settle()
         await rolled_out(loops, 2)
@@ -250,11 +246,9 @@ def test_bad_image_stalls_the_rollout_and_undo_recovers(loops: Any) -> None:
         current = next(rs for rs in loops.api.all(REPLICA_SET) if rs["spec"]["replicas"] == 3)
         assert current["metadata"]["annotations"][revisions.REVISION_HISTORY] == "1"
 
-    loops.run(LOOPS, scenario)
 
-
-def test_recreate_waits_until_the_last_old_pod_is_gone(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_recreate_waits_until_the_last_old_pod_is_gone(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(DEPLOYMENT, make_deployment(2, strategy={"type": "Recreate"}))
         await loops.settle()
         await rolled_out(loops, 2)
@@ -264,11 +258,9 @@ def test_recreate_waits_until_the_last_old_pod_is_gone(loops: Any) -> None:
         await rolled_out(loops, 3)
         assert images(loops) == ["v2", "v2"]
 
-    loops.run(LOOPS, scenario)
 
-
-def test_a_paused_deployment_scales_but_does_not_roll(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_paused_deployment_scales_but_does_not_roll(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(DEPLOYMENT, make_deployment(2))
         await loops.settle()
         await rolled_out(loops, 2)
@@ -285,11 +277,9 @@ def test_a_paused_deployment_scales_but_does_not_roll(loops: Any) -> None:
         await rolled_out(loops)
         assert images(loops) == ["v2"] * 4
 
-    loops.run(LOOPS, scenario)
 
-
-def test_old_revisions_beyond_the_limit_are_deleted(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_old_revisions_beyond_the_limit_are_deleted(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(DEPLOYMENT, make_deployment(1, revisionHistoryLimit=1))
         await loops.settle()
         for image in ("v2", "v3", "v4"):
@@ -299,11 +289,9 @@ def test_old_revisions_beyond_the_limit_are_deleted(loops: Any) -> None:
         kept = {rs["metadata"]["annotations"][ANNOTATION_REVISION] for rs in loops.api.all(REPLICA_SET)}
         assert kept == {"3", "4"}
 
-    loops.run(LOOPS, scenario)
 
-
-def test_name_collision_increments_the_collision_count(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_name_collision_increments_the_collision_count(loops: Any) -> None:
+    async with loops.started([DeploymentController]):
         deployment = make_deployment(1)
         taken = revisions.make_replica_set(deployment, 1, 1)
         taken["metadata"].pop("ownerReferences")
@@ -314,16 +302,12 @@ def test_name_collision_increments_the_collision_count(loops: Any) -> None:
         assert loops.api.one(DEPLOYMENT, "web")["status"]["collisionCount"] == 1
         assert len(loops.api.all(REPLICA_SET)) == 2
 
-    loops.run([DeploymentController], scenario)
 
-
-def test_a_settled_deployment_writes_nothing(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_settled_deployment_writes_nothing(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(DEPLOYMENT, make_deployment(2))
         await loops.settle()
         await rolled_out(loops, 3)
         calls = len(loops.api.calls)
         await loops.settle(7200)
         assert len(loops.api.calls) == calls
-
-    loops.run(LOOPS, scenario)

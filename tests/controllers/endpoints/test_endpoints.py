@@ -163,8 +163,8 @@ def test_traffic_distribution_gives_hints() -> None:
     assert found["hints"] == {"forZones": [{"name": "z1"}], "forNodes": [{"name": "n1"}]}
 
 
-def test_slices_follow_their_pods(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_slices_follow_their_pods(loops: Any) -> None:
+    async with loops.started([EndpointSliceController]):
         loops.api.put(NODE, {"metadata": {"name": "n1", "labels": {"topology.kubernetes.io/zone": "z1"}}})
         loops.api.put(SERVICE, make_service())
         await loops.settle()
@@ -194,11 +194,9 @@ def test_slices_follow_their_pods(loops: Any) -> None:
         await loops.clock.settle()
         assert [s["endpoints"] for s in loops.api.all(ENDPOINT_SLICE)] == [[]]
 
-    loops.run([EndpointSliceController], scenario)
 
-
-def test_pods_whose_named_port_differs_are_in_slices_of_their_own(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pods_whose_named_port_differs_are_in_slices_of_their_own(loops: Any) -> None:
+    async with loops.started([EndpointSliceController]):
         loops.api.put(NODE, {"metadata": {"name": "n1"}})
         loops.api.put(SERVICE, make_service())
         loops.api.put(POD, make_pod("a", port=8080))
@@ -206,11 +204,9 @@ def test_pods_whose_named_port_differs_are_in_slices_of_their_own(loops: Any) ->
         await loops.settle()
         assert sorted(s["ports"][0]["port"] for s in loops.api.all(ENDPOINT_SLICE)) == [8080, 9090]
 
-    loops.run([EndpointSliceController], scenario)
 
-
-def test_a_headless_service_without_ports_lists_its_pods(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_headless_service_without_ports_lists_its_pods(loops: Any) -> None:
+    async with loops.started([EndpointSliceController]):
         loops.api.put(NODE, {"metadata": {"name": "n1"}})
         loops.api.put(SERVICE, make_service(clusterIP="None", ports=[]))
         loops.api.put(POD, make_pod("a"))
@@ -219,11 +215,9 @@ def test_a_headless_service_without_ports_lists_its_pods(loops: Any) -> None:
         assert (len(found["endpoints"]), found["ports"]) == (1, [])
         assert found["metadata"]["labels"]["service.kubernetes.io/headless"] == ""
 
-    loops.run([EndpointSliceController], scenario)
 
-
-def test_pods_of_a_deleted_node_are_removed_from_endpoints(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pods_of_a_deleted_node_are_removed_from_endpoints(loops: Any) -> None:
+    async with loops.started([EndpointSliceController]):
         loops.api.put(NODE, {"metadata": {"name": "n1"}})
         loops.api.put(SERVICE, make_service())
         loops.api.put(POD, make_pod("a"))
@@ -236,13 +230,10 @@ def test_pods_of_a_deleted_node_are_removed_from_endpoints(loops: Any) -> None:
         await loops.settle()
         assert len(loops.api.all(ENDPOINT_SLICE)[0]["endpoints"]) == 1
 
-    loops.run([EndpointSliceController], scenario)
 
-
-def test_slices_of_an_earlier_service_of_that_name_are_not_used(loops: Any) -> None:
+async def test_slices_of_an_earlier_service_of_that_name_are_not_used(loops: Any) -> None:
     """Such slices are about to be garbage-collected, and their endpoints would be lost."""
-
-    async def scenario() -> None:
+    async with loops.started([EndpointSliceController]):
         loops.api.put(SERVICE, make_service())
         await loops.settle()
         (early,) = loops.api.all(ENDPOINT_SLICE)
@@ -253,11 +244,9 @@ def test_slices_of_an_earlier_service_of_that_name_are_not_used(loops: Any) -> N
         assert found["metadata"]["name"] != early["metadata"]["name"]
         assert found["metadata"]["ownerReferences"][0]["uid"] == loops.api.one(SERVICE, "web")["metadata"]["uid"]
 
-    loops.run([EndpointSliceController], scenario)
 
-
-def test_terminating_service_still_follows_its_pods(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_terminating_service_still_follows_its_pods(loops: Any) -> None:
+    async with loops.started([EndpointSliceController, EndpointsController]):
         loops.api.put(NODE, {"metadata": {"name": "n1"}})
         loops.api.put(SERVICE, make_service())
         await loops.settle()
@@ -269,8 +258,6 @@ def test_terminating_service_still_follows_its_pods(loops: Any) -> None:
         assert len(loops.api.all(ENDPOINT_SLICE)[0]["endpoints"]) == 1
         assert len(loops.api.one(ENDPOINTS, "web")["subsets"]) == 1
 
-    loops.run([EndpointSliceController, EndpointsController], scenario)
-
 
 def test_a_changed_port_changes_the_slice_in_place() -> None:
     plan = slices.plan([slices.Group("IPv4", [{"port": 2}], [entry(0)])], [stored("a", [entry(0)])], DRESS)
@@ -278,12 +265,12 @@ def test_a_changed_port_changes_the_slice_in_place() -> None:
     assert [(s["metadata"]["name"], s["ports"]) for s in plan.update] == [("a", [{"port": 2}])]
 
 
-def test_writes_carry_the_last_change_trigger_time(loops: Any) -> None:
+async def test_writes_carry_the_last_change_trigger_time(loops: Any) -> None:
     def triggers() -> list[str]:
         found = [*loops.api.all(ENDPOINT_SLICE), *loops.api.all(ENDPOINTS)]
         return [o["metadata"]["annotations"].get("endpoints.kubernetes.io/last-change-trigger-time", "") for o in found]
 
-    async def scenario() -> None:
+    async with loops.started([EndpointSliceController, EndpointsController]):
         loops.api.put(NODE, {"metadata": {"name": "n1"}})
         created = loops.now()
         loops.api.put(SERVICE, make_service())
@@ -295,22 +282,18 @@ def test_writes_carry_the_last_change_trigger_time(loops: Any) -> None:
         await loops.settle(10)
         assert triggers() == [ready, ready]
 
-    loops.run([EndpointSliceController, EndpointsController], scenario)
 
-
-def test_deleted_slice_is_recreated(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_deleted_slice_is_recreated(loops: Any) -> None:
+    async with loops.started([EndpointSliceController]):
         loops.api.put(SERVICE, make_service())
         await loops.settle()
         loops.api.remove(ENDPOINT_SLICE, loops.api.all(ENDPOINT_SLICE)[0]["metadata"]["name"])
         await loops.settle()
         assert len(loops.api.all(ENDPOINT_SLICE)) == 1
 
-    loops.run([EndpointSliceController], scenario)
 
-
-def test_legacy_endpoints_follow_and_go_with_their_service(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_legacy_endpoints_follow_and_go_with_their_service(loops: Any) -> None:
+    async with loops.started([EndpointsController]):
         loops.api.put(ENDPOINTS, {"metadata": {"name": "by-hand", "namespace": "default"}, "subsets": []})
         loops.api.put(SERVICE, make_service())
         loops.api.put(POD, make_pod("a"))
@@ -325,16 +308,14 @@ def test_legacy_endpoints_follow_and_go_with_their_service(loops: Any) -> None:
         await loops.settle()
         assert [e["metadata"]["name"] for e in loops.api.all(ENDPOINTS)] == ["by-hand"]
 
-    loops.run([EndpointsController], scenario)
 
-
-def test_manual_endpoints_are_mirrored(loops: Any) -> None:
+async def test_manual_endpoints_are_mirrored(loops: Any) -> None:
     written = {
         "metadata": {"name": "web", "namespace": "default", "labels": {"db": "yes"}},
         "subsets": [{"addresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 5432}]}],
     }
 
-    async def scenario() -> None:
+    async with loops.started([EndpointSliceController, EndpointsController, EndpointSliceMirroringController]):
         loops.api.put(ENDPOINTS, written)
         await loops.settle()
         assert loops.api.all(ENDPOINT_SLICE) == []
@@ -355,15 +336,13 @@ def test_manual_endpoints_are_mirrored(loops: Any) -> None:
         await loops.settle()
         assert loops.api.all(ENDPOINT_SLICE) == []
 
-    loops.run([EndpointSliceController, EndpointsController, EndpointSliceMirroringController], scenario)
 
-
-def test_mirroring_is_limited_to_one_slice_of_a_thousand_addresses(loops: Any) -> None:
+async def test_mirroring_is_limited_to_one_slice_of_a_thousand_addresses(loops: Any) -> None:
     """Upstream mirrors this many. The event has the number of those left out; ready addresses are kept first."""
     addresses = [{"ip": f"10.0.{n // 250}.{n % 250}"} for n in range(1002)]
     subset = {"notReadyAddresses": addresses[:2], "addresses": addresses[2:], "ports": [{"port": 5432}]}
 
-    async def scenario() -> None:
+    async with loops.started([EndpointSliceMirroringController]):
         loops.api.put(SERVICE, make_service(selector=None))
         loops.api.put(ENDPOINTS, {"metadata": {"name": "web", "namespace": "default"}, "subsets": [subset]})
         await loops.settle()
@@ -374,11 +353,9 @@ def test_mirroring_is_limited_to_one_slice_of_a_thousand_addresses(loops: Any) -
         reported += "2 addresses were skipped"
         assert f"TooManyAddressesToMirror: {reported}" in loops.api.events()
 
-    loops.run([EndpointSliceMirroringController], scenario)
 
-
-def test_removing_the_selector_allows_manual_endpoints(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_removing_the_selector_allows_manual_endpoints(loops: Any) -> None:
+    async with loops.started([EndpointSliceController, EndpointsController, EndpointSliceMirroringController]):
         loops.api.put(SERVICE, make_service())
         await loops.settle()
         loops.api.edit(SERVICE, "web", lambda s: s["spec"].update(selector=None))
@@ -389,8 +366,6 @@ def test_removing_the_selector_allows_manual_endpoints(loops: Any) -> None:
             s for s in loops.api.all(ENDPOINT_SLICE) if s["metadata"]["ownerReferences"][0]["kind"] == "Endpoints"
         ]
         assert [s["endpoints"][0]["addresses"] for s in by_hand] == [["192.0.2.1"]]
-
-    loops.run([EndpointSliceController, EndpointsController, EndpointSliceMirroringController], scenario)
 
 
 def test_an_address_in_several_subsets_is_mirrored_once_unless_port_names_collide():

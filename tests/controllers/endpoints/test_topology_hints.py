@@ -75,8 +75,8 @@ def test_capacities_are_those_of_ready_workers() -> None:
     assert "Insufficient Node information" in zone_capacities([*nodes, make_node("n", "")]).obstacle
 
 
-def test_hints_come_and_go_with_the_annotation(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_hints_come_and_go_with_the_annotation(loops: Any) -> None:
+    async with loops.started([EndpointSliceController]):
         for zone in "ab":
             loops.api.put(NODE, make_node(zone, zone))
             meta = {"name": zone, "namespace": "default", "uid": zone, "labels": {"app": "web"}}
@@ -91,7 +91,6 @@ def test_hints_come_and_go_with_the_annotation(loops: Any) -> None:
         await loops.settle()
         assert not any("hints" in e for e in loops.api.all(ENDPOINT_SLICE)[0]["endpoints"])
 
-    loops.run([EndpointSliceController], scenario)
     assert [e.partition(":")[0] for e in loops.api.events()] == [
         "TopologyAwareHintsEnabled",
         "TopologyAwareHintsDisabled",

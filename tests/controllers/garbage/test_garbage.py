@@ -75,10 +75,10 @@ def names(loops: Any, resource: Resource) -> list[str]:
     return [o["metadata"]["name"] for o in loops.api.all(resource)]
 
 
-def test_background_dependents_follow_their_owner(loops: Any) -> None:
+async def test_background_dependents_follow_their_owner(loops: Any) -> None:
     loops.api.kinds = KINDS
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(CONFIG_MAP, make("root"))
         loops.api.put(SECRET, make("child", owner("root")))
         loops.api.put(SECRET, make("grandchild", owner("child", "Secret")))
@@ -91,13 +91,11 @@ def test_background_dependents_follow_their_owner(loops: Any) -> None:
         assert names(loops, SECRET) == ["shared"]
         assert [o["uid"] for o in loops.api.one(SECRET, "shared")["metadata"]["ownerReferences"]] == ["other"]
 
-    loops.run(LOOPS, scenario)
 
-
-def test_an_object_created_with_an_absent_owner_is_deleted(loops: Any) -> None:
+async def test_an_object_created_with_an_absent_owner_is_deleted(loops: Any) -> None:
     loops.api.kinds = KINDS
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         await loops.settle()
         loops.api.put(SECRET, make("late", owner("never-there")))
         loops.api.put(
@@ -107,13 +105,11 @@ def test_an_object_created_with_an_absent_owner_is_deleted(loops: Any) -> None:
         await loops.settle()
         assert names(loops, SECRET) == []
 
-    loops.run(LOOPS, scenario)
 
-
-def test_owner_in_another_namespace_counts_as_absent(loops: Any) -> None:
+async def test_owner_in_another_namespace_counts_as_absent(loops: Any) -> None:
     loops.api.kinds = KINDS
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(CONFIG_MAP, make("owner"))
         await loops.settle()
         loops.api.put(SECRET, make("stranger", owner("owner"), namespace="elsewhere"))
@@ -122,37 +118,32 @@ def test_owner_in_another_namespace_counts_as_absent(loops: Any) -> None:
         await loops.settle()
         assert names(loops, SECRET) == ["own"]
 
-    loops.run(LOOPS, scenario)
 
-
-def test_an_unknown_kind_of_owner_deletes_nothing(loops: Any) -> None:
+async def test_an_unknown_kind_of_owner_deletes_nothing(loops: Any) -> None:
     loops.api.kinds = KINDS
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(SECRET, make("kept", owner("w", "Widget")))
         await loops.settle(30)
         assert names(loops, SECRET) == ["kept"]
 
-    loops.run(LOOPS, scenario)
 
-
-def test_a_namespaced_owner_of_a_cluster_scoped_object_is_reported(loops: Any) -> None:
+async def test_a_namespaced_owner_of_a_cluster_scoped_object_is_reported(loops: Any) -> None:
     loops.api.kinds = KINDS
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         node = {"metadata": {"name": "n", "uid": "n", "ownerReferences": [owner("x")]}}
         loops.api.put(NODE, node)
         await loops.settle()
         assert len(loops.api.all(NODE)) == 1
 
-    loops.run(LOOPS, scenario)
     assert any(e.startswith("OwnerRefInvalidNamespace") for e in loops.api.events())
 
 
-def test_foreground_waits_for_blocking_dependents(loops: Any) -> None:
+async def test_foreground_waits_for_blocking_dependents(loops: Any) -> None:
     loops.api.kinds = KINDS
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(CONFIG_MAP, make("root"))
         loops.api.put(POD, {**make("slow", owner("root", blocks=True)), "spec": {"nodeName": "n"}})
         await loops.settle()
@@ -167,13 +158,11 @@ def test_foreground_waits_for_blocking_dependents(loops: Any) -> None:
         await loops.settle()
         assert names(loops, CONFIG_MAP) == []
 
-    loops.run(LOOPS, scenario)
 
-
-def test_orphans_lose_their_owner_and_stay(loops: Any) -> None:
+async def test_orphans_lose_their_owner_and_stay(loops: Any) -> None:
     loops.api.kinds = KINDS
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(CONFIG_MAP, make("root"))
         loops.api.put(SECRET, make("child", owner("root")))
         await loops.settle()
@@ -182,13 +171,11 @@ def test_orphans_lose_their_owner_and_stay(loops: Any) -> None:
         assert (names(loops, CONFIG_MAP), names(loops, SECRET)) == ([], ["child"])
         assert "ownerReferences" not in loops.api.one(SECRET, "child")["metadata"]
 
-    loops.run(LOOPS, scenario)
 
-
-def test_custom_resources_are_owners_and_dependents_too(loops: Any) -> None:
+async def test_custom_resources_are_owners_and_dependents_too(loops: Any) -> None:
     loops.api.kinds = list(KINDS)
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         await loops.settle()
         loops.api.kinds.append(WIDGET)
         loops.api.put(
@@ -203,10 +190,8 @@ def test_custom_resources_are_owners_and_dependents_too(loops: Any) -> None:
         await loops.settle()
         assert (names(loops, SECRET), names(loops, WIDGET)) == ([], [])
 
-    loops.run(LOOPS, scenario)
 
-
-def test_unlistable_kind_does_not_block_collection_forever(loops: Any) -> None:
+async def test_unlistable_kind_does_not_block_collection_forever(loops: Any) -> None:
     loops.api.kinds = [*KINDS, WIDGET]
 
     def reject(verb: str, resource: Resource, obj: Any) -> None:
@@ -215,20 +200,18 @@ def test_unlistable_kind_does_not_block_collection_forever(loops: Any) -> None:
 
     loops.api.reject = reject
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(SECRET, make("late", owner("never-there")))
         await loops.settle(20)
         assert names(loops, SECRET) == ["late"]
         await loops.settle(20)
         assert names(loops, SECRET) == []
 
-    loops.run(LOOPS, scenario)
 
-
-def test_an_object_that_found_a_new_owner_stays_although_the_cache_lags(loops: Any) -> None:
+async def test_an_object_that_found_a_new_owner_stays_although_the_cache_lags(loops: Any) -> None:
     loops.api.kinds = KINDS
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         for name in ("first", "second"):
             loops.api.put(CONFIG_MAP, make(name))
         loops.api.put(SECRET, make("kept", owner("first")))
@@ -239,5 +222,3 @@ def test_an_object_that_found_a_new_owner_stays_although_the_cache_lags(loops: A
         await loops.settle(30)
         assert names(loops, SECRET) == ["kept"]
         assert [verb for verb, plural, _ in loops.api.calls if plural == "secrets"][-2:] == ["delete", "get"]
-
-    loops.run(LOOPS, scenario)

@@ -28,8 +28,8 @@ def test_failed_indexes_end_a_job_unless_its_end_is_decided(decided, expected):
     assert _end(job, status, SimpleNamespace(fatal="", failed=2, failed_indexes={0, 1}), [], 0) == expected
 
 
-def test_pod_keeps_its_finalizer_while_the_cache_lacks_its_job(loops):
-    async def scenario():
+async def test_pod_keeps_its_finalizer_while_the_cache_lacks_its_job(loops):
+    async with loops.started([OrphanedJobPodController]):
         loops.api.hold(JOB)
         owner = owner_reference(loops.api.put(JOB, {"metadata": {"name": "j", "namespace": "default"}, "spec": {}}))
         for name, each in {"own": owner, "earlier": owner | {"uid": "earlier"}}.items():
@@ -37,5 +37,3 @@ def test_pod_keeps_its_finalizer_while_the_cache_lacks_its_job(loops):
             loops.api.put(POD, {"metadata": metadata, "spec": {}})
         await loops.settle()
         assert [pod["metadata"]["name"] for pod in loops.api.all(POD) if pod["metadata"].get("finalizers")] == ["own"]
-
-    loops.run([OrphanedJobPodController], scenario)

@@ -279,8 +279,8 @@ def test_the_success_policy() -> None:
     assert early_success(job, {0, 3}) == "Matched rules at index 0"
 
 
-def test_a_job_runs_to_completion_and_is_deleted_after_its_time_to_live(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_job_runs_to_completion_and_is_deleted_after_its_time_to_live(loops: Any) -> None:
+    async with loops.started([JobController, TtlAfterFinishedController]):
         loops.api.put(JOB, make_job(parallelism=2, completions=3, ttlSecondsAfterFinished=60))
         await loops.settle()
         assert all(p["metadata"]["finalizers"] == [FINALIZER] for p in loops.api.all(POD))
@@ -302,12 +302,11 @@ def test_a_job_runs_to_completion_and_is_deleted_after_its_time_to_live(loops: A
         await loops.settle(20)
         assert "deletionTimestamp" in loops.api.one(JOB, "work")["metadata"]
 
-    loops.run([JobController, TtlAfterFinishedController], scenario)
     assert "Completed: Job completed" in loops.api.events()
 
 
-def test_a_job_that_keeps_failing_gives_up(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_job_that_keeps_failing_gives_up(loops: Any) -> None:
+    async with loops.started([JobController]):
         loops.api.put(JOB, make_job(backoffLimit=2))
         for _ in range(8):
             await loops.settle(30)
@@ -321,24 +320,19 @@ def test_a_job_that_keeps_failing_gives_up(loops: Any) -> None:
         assert failed is not None and failed["reason"] == "BackoffLimitExceeded"
         assert job["status"]["failed"] == 3 == len(loops.api.all(POD))
 
-    loops.run([JobController], scenario)
 
-
-def test_pods_of_a_deleted_job_lose_their_finalizer(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pods_of_a_deleted_job_lose_their_finalizer(loops: Any) -> None:
+    async with loops.started([JobController, OrphanedJobPodController]):
         loops.api.put(JOB, make_job())
         await loops.settle()
         loops.api.remove(JOB, "work")
         await loops.settle()
         assert all("finalizers" not in p["metadata"] for p in loops.api.all(POD))
 
-    loops.run([JobController, OrphanedJobPodController], scenario)
 
-
-def test_a_pod_that_leaves_its_job_can_be_deleted(loops: Any) -> None:
+async def test_a_pod_that_leaves_its_job_can_be_deleted(loops: Any) -> None:
     """It leaves by a change of its labels, or when its owner reference is removed, as `--cascade=orphan` does."""
-
-    async def scenario() -> None:
+    async with loops.started([JobController, OrphanedJobPodController]):
         loops.api.put(JOB, make_job(parallelism=2, completions=2))
         await loops.settle()
         first, second = (p["metadata"]["name"] for p in loops.api.all(POD))
@@ -350,11 +344,9 @@ def test_a_pod_that_leaves_its_job_can_be_deleted(loops: Any) -> None:
         await loops.settle()
         assert "finalizers" not in loops.api.one(POD, second)["metadata"]
 
-    loops.run([JobController, OrphanedJobPodController], scenario)
 
-
-def test_adopted_pod_counts_for_the_job(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_adopted_pod_counts_for_the_job(loops: Any) -> None:
+    async with loops.started([JobController, OrphanedJobPodController]):
         foreign = pod("old", counted=True)
         del foreign["metadata"]["ownerReferences"]
         loops.api.put(POD, foreign)
@@ -367,11 +359,9 @@ def test_adopted_pod_counts_for_the_job(loops: Any) -> None:
         job = loops.api.one(JOB, "work")
         assert condition_of(job, "Complete") and job["status"]["succeeded"] == 1
 
-    loops.run([JobController, OrphanedJobPodController], scenario)
 
-
-def test_finished_job_adopts_no_pods(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_finished_job_adopts_no_pods(loops: Any) -> None:
+    async with loops.started([JobController, OrphanedJobPodController]):
         stray = pod("stray", counted=True)
         del stray["metadata"]["ownerReferences"]
         loops.api.put(POD, stray)
@@ -379,34 +369,28 @@ def test_finished_job_adopts_no_pods(loops: Any) -> None:
         await loops.settle()
         assert "ownerReferences" not in loops.api.one(POD, "stray")["metadata"]
 
-    loops.run([JobController, OrphanedJobPodController], scenario)
 
-
-def test_jobs_with_managed_by_are_left_alone(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_jobs_with_managed_by_are_left_alone(loops: Any) -> None:
+    async with loops.started([JobController, OrphanedJobPodController]):
         loops.api.put(JOB, make_job(managedBy="example.com/queue"))
         loops.api.put(POD, pod("a", "Succeeded"))
         await loops.settle()
         assert loops.api.one(POD, "a")["metadata"]["finalizers"] == [FINALIZER]
 
-    loops.run([JobController, OrphanedJobPodController], scenario)
 
-
-def test_job_with_a_million_finished_indexes_is_skipped_with_an_event(loops: Any) -> None:
+async def test_job_with_a_million_finished_indexes_is_skipped_with_an_event(loops: Any) -> None:
     """Its sets would take the memory of all other Jobs."""
-
-    async def scenario() -> None:
+    async with loops.started([JobController]):
         status = {"completedIndexes": "0-1999999999"}
         loops.api.put(JOB, indexed(completions=2_000_000_000) | {"status": status})
         await loops.settle()
         assert loops.api.one(JOB, "work")["status"] == status
 
-    loops.run([JobController], scenario)
     assert any(event.startswith("TooManyIndexes: The status lists more than 1,000,000") for event in loops.api.events())
 
 
-def test_a_longer_time_to_live_counts_although_the_cache_lags(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_longer_time_to_live_counts_although_the_cache_lags(loops: Any) -> None:
+    async with loops.started([TtlAfterFinishedController]):
         ended = {"type": "Complete", "status": "True", "lastTransitionTime": loops.now()}
         loops.api.put(JOB, {**make_job(ttlSecondsAfterFinished=60), "status": {"conditions": [ended]}})
         await loops.settle(50)
@@ -418,5 +402,3 @@ def test_a_longer_time_to_live_counts_although_the_cache_lags(loops: Any) -> Non
         assert "deletionTimestamp" not in loops.api.one(JOB, "work")["metadata"]
         await loops.settle(30)
         assert "deletionTimestamp" in loops.api.one(JOB, "work")["metadata"]
-
-    loops.run([TtlAfterFinishedController], scenario)

@@ -81,10 +81,10 @@ def test_toleration_time_of_a_pod(tolerations: list[dict[str, Any]], expected: f
     assert pod_toleration_s(make_pod(tolerations=tolerations), [TAINT]) == expected
 
 
-def test_toleration_seconds_count_from_the_pods_arrival_on_the_tainted_node(loops: Any) -> None:
+async def test_toleration_seconds_count_from_the_pods_arrival_on_the_tainted_node(loops: Any) -> None:
     patient = [{"key": "k", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 30}]
 
-    async def scenario() -> None:
+    async with loops.started([TaintEvictionController]):
         loops.api.put(NODE, make_node("n1", taints=[TAINT]))
         await loops.settle(100)
         loops.api.put(POD, make_pod(tolerations=patient))
@@ -93,16 +93,14 @@ def test_toleration_seconds_count_from_the_pods_arrival_on_the_tainted_node(loop
         await loops.settle(10)
         assert "deletionTimestamp" in loops.api.one(POD, "p")["metadata"]
 
-    loops.run([TaintEvictionController], scenario)
 
-
-def test_another_taint_does_not_change_when_a_pod_is_evicted(loops: Any) -> None:
+async def test_another_taint_does_not_change_when_a_pod_is_evicted(loops: Any) -> None:
     tolerations = [
         {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": seconds}
         for key, seconds in (("first", 60), ("second", 5))
     ]
 
-    async def scenario() -> None:
+    async with loops.started([TaintEvictionController]):
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(POD, make_pod(tolerations=tolerations))
         await loops.settle()
@@ -115,14 +113,12 @@ def test_another_taint_does_not_change_when_a_pod_is_evicted(loops: Any) -> None
         await loops.settle(15)
         assert "deletionTimestamp" in loops.api.one(POD, "p")["metadata"]
 
-    loops.run([TaintEvictionController], scenario)
-
 
 @pytest.mark.parametrize("is_deleted", [False, True])
-def test_cancelled_eviction_is_reported(loops: Any, is_deleted: bool) -> None:
+async def test_cancelled_eviction_is_reported(loops: Any, is_deleted: bool) -> None:
     patient = [{"key": "k", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 30}]
 
-    async def scenario() -> None:
+    async with loops.started([TaintEvictionController]):
         loops.api.put(NODE, make_node("n1", taints=[TAINT]))
         loops.api.put(POD, make_pod(tolerations=patient))
         await loops.settle(5)
@@ -132,12 +128,11 @@ def test_cancelled_eviction_is_reported(loops: Any, is_deleted: bool) -> None:
             loops.api.edit(NODE, "n1", lambda n: n["spec"].update(taints=[]))
         await loops.settle(60)
 
-    loops.run([TaintEvictionController], scenario)
     assert loops.api.events() == ["TaintManagerEviction: Cancelling deletion of Pod default/p"]
 
 
 @pytest.mark.parametrize("fails_first", [False, True])
-def test_an_owner_that_replaces_evicted_pods_on_their_node_is_slowed_down(loops: Any, fails_first: bool) -> None:
+async def test_an_owner_that_replaces_evicted_pods_on_their_node_is_slowed_down(loops: Any, fails_first: bool) -> None:
     owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "rs", "uid": "rs", "controller": True}
     tried = set[str]()
 
@@ -148,7 +143,7 @@ def test_an_owner_that_replaces_evicted_pods_on_their_node_is_slowed_down(loops:
 
     loops.api.reject = reject
 
-    async def scenario() -> None:
+    async with loops.started([TaintEvictionController]):
         loops.api.put(NODE, make_node("n1", taints=[TAINT]))
         made = 0
         for _ in range(600):
@@ -162,8 +157,6 @@ def test_an_owner_that_replaces_evicted_pods_on_their_node_is_slowed_down(loops:
                 if "deletionTimestamp" in pod["metadata"]:
                     loops.api.remove(POD, pod["metadata"]["name"])
         assert 5 < made < 12
-
-    loops.run([TaintEvictionController], scenario)
 
 
 @pytest.mark.parametrize(
@@ -187,8 +180,8 @@ def test_pod_cidrs_are_allocated_from_the_lowest_without_overlap(cluster: str, t
     assert ranges.free() == f"{cluster.partition('/')[0]}/24"
 
 
-def test_waiting_node_gets_the_next_free_pod_cidr(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_waiting_node_gets_the_next_free_pod_cidr(loops: Any) -> None:
+    async with loops.started([NodeIpamController], Settings(pod_cidrs=("10.244.0.0/24",))):
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
             await loops.settle()
@@ -197,24 +190,21 @@ def test_waiting_node_gets_the_next_free_pod_cidr(loops: Any) -> None:
         await loops.settle()
         assert loops.api.one(NODE, "n2")["spec"]["podCIDR"] == "10.244.0.0/24"
 
-    loops.run([NodeIpamController], scenario, Settings(pod_cidrs=("10.244.0.0/24",)))
     assert any(each.startswith("CIDRNotAvailable: Node n2") for each in loops.api.events())
 
 
-def test_node_gets_a_pod_cidr_of_each_family(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_node_gets_a_pod_cidr_of_each_family(loops: Any) -> None:
+    both = Settings(pod_cidrs=("fd00:10:244::/56", "10.244.0.0/16"), node_prefix_lengths=(64, 24))
+    async with loops.started([NodeIpamController], both):
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
             await loops.settle()
         second = ["fd00:10:244:1::/64", "10.244.1.0/24"]
         assert loops.api.one(NODE, "n2")["spec"] == {"podCIDR": second[0], "podCIDRs": second}
 
-    both = Settings(pod_cidrs=("fd00:10:244::/56", "10.244.0.0/16"), node_prefix_lengths=(64, 24))
-    loops.run([NodeIpamController], scenario, both)
 
-
-def test_node_without_heartbeats_becomes_unknown_and_recovers(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_node_without_heartbeats_becomes_unknown_and_recovers(loops: Any) -> None:
+    async with loops.started([NodeLifecycleController]):
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(NODE, make_node("n2"))
         loops.api.put(POD, make_pod())
@@ -241,14 +231,12 @@ def test_node_without_heartbeats_becomes_unknown_and_recovers(loops: Any) -> Non
         await loops.settle()
         assert "taints" not in loops.api.one(NODE, "n1")["spec"]
 
-    loops.run([NodeLifecycleController], scenario)
 
-
-def test_api_server_outage_does_not_mark_nodes_unknown(loops: Any) -> None:
+async def test_api_server_outage_does_not_mark_nodes_unknown(loops: Any) -> None:
     def away(verb: str, resource: Any, obj: Any) -> None:
         raise Disconnected("no answer from 127.0.0.1:6443")
 
-    async def scenario() -> None:
+    async with loops.started([NodeLifecycleController]):
         loops.api.put(NODE, make_node("n1"))
         await loops.settle(5)
         loops.api.reject = away
@@ -260,15 +248,13 @@ def test_api_server_outage_does_not_mark_nodes_unknown(loops: Any) -> None:
         ready = condition_of(loops.api.one(NODE, "n1"), "Ready")
         assert ready is not None and ready["status"] == "True"
 
-    loops.run([NodeLifecycleController], scenario)
 
-
-def test_pods_are_evicted_from_a_lost_node_when_their_toleration_expires(loops: Any) -> None:
+async def test_pods_are_evicted_from_a_lost_node_when_their_toleration_expires(loops: Any) -> None:
     patient = [
         {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
     ]
 
-    async def scenario() -> None:
+    async with loops.started([NodeLifecycleController, TaintEvictionController]):
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(NODE, make_node("n2"))
         loops.api.put(POD, make_pod("patient", tolerations=patient))
@@ -291,18 +277,14 @@ def test_pods_are_evicted_from_a_lost_node_when_their_toleration_expires(loops: 
         assert target["observedGeneration"] == patient_pod["metadata"]["generation"]
         assert "deletionTimestamp" not in loops.api.one(POD, "daemon")["metadata"]
 
-    loops.run([NodeLifecycleController, TaintEvictionController], scenario)
 
-
-def test_nobody_is_evicted_when_no_node_at_all_is_ready(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_nobody_is_evicted_when_no_node_at_all_is_ready(loops: Any) -> None:
+    async with loops.started([NodeLifecycleController, TaintEvictionController]):
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(POD, make_pod("hasty"))
         await loops.settle(1000)
         assert keys(loops.api.one(NODE, "n1")["spec"]["taints"]) == ["unreachable:NoSchedule"]
         assert "deletionTimestamp" not in loops.api.one(POD, "hasty")["metadata"]
-
-    loops.run([NodeLifecycleController, TaintEvictionController], scenario)
 
 
 ZONES = {"topology.kubernetes.io/region": "r", "topology.kubernetes.io/zone": "a"}
@@ -332,19 +314,19 @@ def start(loops: Any, count: int, down: int, zone: str = "a") -> None:
         (60, 40, 101, 2),
     ],
 )
-def test_eviction_is_rate_limited_per_zone(loops: Any, nodes: int, down: int, after_s: int, expected: int) -> None:
-    async def scenario() -> None:
+async def test_eviction_is_rate_limited_per_zone(
+    loops: Any, nodes: int, down: int, after_s: int, expected: int
+) -> None:
+    async with loops.started([NodeLifecycleController], Settings(node_grace_s=10_000)):
         start(loops, nodes, down)
         await loops.settle(0)
         for _ in range(after_s):
             await loops.settle(1)
         assert evicted(loops) == expected
 
-    loops.run([NodeLifecycleController], scenario, Settings(node_grace_s=10_000))
 
-
-def test_failed_zone_is_evicted_while_another_is_healthy(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_failed_zone_is_evicted_while_another_is_healthy(loops: Any) -> None:
+    async with loops.started([NodeLifecycleController], Settings(node_grace_s=10_000)):
         start(loops, 4, 4, "a")
         await loops.settle(30)
         assert evicted(loops) == 0
@@ -355,11 +337,9 @@ def test_failed_zone_is_evicted_while_another_is_healthy(loops: Any) -> None:
         await loops.settle()
         assert evicted(loops) == 0
 
-    loops.run([NodeLifecycleController], scenario, Settings(node_grace_s=10_000))
 
-
-def test_nodes_get_legacy_labels_and_a_registration_event(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_nodes_get_legacy_labels_and_a_registration_event(loops: Any) -> None:
+    async with loops.started([NodeLifecycleController]):
         node = make_node("n1")
         node["metadata"]["labels"] = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "arm64"}
         loops.api.put(NODE, node)
@@ -368,11 +348,9 @@ def test_nodes_get_legacy_labels_and_a_registration_event(loops: Any) -> None:
         assert (labels["beta.kubernetes.io/os"], labels["beta.kubernetes.io/arch"]) == ("linux", "arm64")
         assert "RegisteredNode: Node n1 event: Registered Node n1 in Controller" in loops.api.events()
 
-    loops.run([NodeLifecycleController], scenario)
 
-
-def test_every_node_gets_its_own_pod_cidr(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_every_node_gets_its_own_pod_cidr(loops: Any) -> None:
+    async with loops.started([NodeIpamController]):
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
         await loops.settle()
@@ -380,14 +358,12 @@ def test_every_node_gets_its_own_pod_cidr(loops: Any) -> None:
         assert sorted(spec["podCIDR"] for spec in given) == ["10.244.0.0/24", "10.244.1.0/24"]
         assert all(spec["podCIDRs"] == [spec["podCIDR"]] for spec in given)
 
-    loops.run([NodeIpamController], scenario)
 
-
-def test_a_node_of_the_control_planes_machine_is_labelled_once(loops: Any) -> None:
+async def test_a_node_of_the_control_planes_machine_is_labelled_once(loops: Any) -> None:
     def labels(name: str) -> dict[str, str]:
         return loops.api.one(NODE, name)["metadata"].get("labels") or {}  # type: ignore[no-any-return]
 
-    async def scenario() -> None:
+    async with loops.started([NodeRoleController], settings=Settings(control_plane_nodes=("n1",))):
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
         await loops.settle()
@@ -396,11 +372,9 @@ def test_a_node_of_the_control_planes_machine_is_labelled_once(loops: Any) -> No
         await loops.settle()
         assert labels("n1") == {}
 
-    loops.run([NodeRoleController], scenario, settings=Settings(control_plane_nodes=("n1",)))
 
-
-def test_pods_of_a_node_that_is_gone_are_removed_after_the_quarantine(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pods_of_a_node_that_is_gone_are_removed_after_the_quarantine(loops: Any) -> None:
+    async with loops.started([PodGarbageCollector]):
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(POD, make_pod("lost"))
         await loops.settle()
@@ -410,12 +384,11 @@ def test_pods_of_a_node_that_is_gone_are_removed_after_the_quarantine(loops: Any
         await loops.settle(15)
         assert loops.api.all(POD) == []
 
-    loops.run([PodGarbageCollector], scenario)
     assert loops.api.list_disruptions() == {"DeletionByPodGC"}
 
 
-def test_terminated_pods_above_the_threshold_are_deleted_evicted_first_then_oldest(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_terminated_pods_above_the_threshold_are_deleted_evicted_first_then_oldest(loops: Any) -> None:
+    async with loops.started([PodGarbageCollector], Settings(terminated_pods_max=2)):
         loops.api.put(NODE, make_node("n1"))
         for number in range(5):
             pod = make_pod(f"p{number}")
@@ -425,17 +398,15 @@ def test_terminated_pods_above_the_threshold_are_deleted_evicted_first_then_olde
         await loops.settle(25)
         assert [p["metadata"]["name"] for p in loops.api.all(POD)] == ["p2", "p4"]
 
-    loops.run([PodGarbageCollector], scenario, Settings(terminated_pods_max=2))
 
-
-def test_terminating_unscheduled_pod_is_failed_and_removed(loops: Any) -> None:
+async def test_terminating_unscheduled_pod_is_failed_and_removed(loops: Any) -> None:
     phases = []
 
     def watch(verb: str, _: Any, obj: Any) -> None:
         if verb == "update":
             phases.append(obj["status"]["phase"])
 
-    async def scenario() -> None:
+    async with loops.started([PodGarbageCollector]):
         loops.api.reject = watch
         pod = make_pod(node="")
         pod["metadata"]["deletionTimestamp"] = timestamp(NOW_S)
@@ -444,14 +415,12 @@ def test_terminating_unscheduled_pod_is_failed_and_removed(loops: Any) -> None:
         await loops.settle()
         assert (phases, loops.api.all(POD)) == (["Failed"], [])
 
-    loops.run([PodGarbageCollector], scenario)
 
-
-def test_ttl_annotation_grows_with_the_cluster(loops: Any) -> None:
+async def test_ttl_annotation_grows_with_the_cluster(loops: Any) -> None:
     def times() -> set[str]:
         return {node["metadata"]["annotations"][ANNOTATION] for node in loops.api.all(NODE)}
 
-    async def scenario() -> None:
+    async with loops.started([NodeTtlController]):
         for number in range(100):
             loops.api.put(NODE, make_node(f"n{number}"))
         await loops.settle()
@@ -466,5 +435,3 @@ def test_ttl_annotation_grows_with_the_cluster(loops: Any) -> None:
         loops.api.remove(NODE, "n11")
         await loops.settle()
         assert times() == {"0"}
-
-    loops.run([NodeTtlController], scenario)

@@ -46,7 +46,7 @@ def _without_flushing_the_disk(monkeypatch):
     monkeypatch.setattr(tree_copy, "_MARGIN_S", -0.001)
 
 
-class World:
+class SnapshotCluster:
     def __init__(self, server, clock, top):
         self.client, self.clock, self.top = LocalClient(server), clock, top
         self.node = LocalClient(server, User("system:node:n1", ("system:nodes", "system:authenticated")))
@@ -112,62 +112,60 @@ class World:
 
 
 @asynccontextmanager
-async def world_in(tmp_path):
+async def snapshot_cluster(tmp_path):
     """The claim `data` has a file with the text `first`."""
     clock, top = VirtualClock(), tmp_path / "volumes"
     async with secured_server(tmp_path / "keys", clock) as secured:
-        world = World(secured.server, clock, top)
-        manager = ControllerManager(Judged(world.client), clock, chosen(LOOPS), settings=Settings(volumes_dir=str(top)))
+        cluster = SnapshotCluster(secured.server, clock, top)
+        manager = ControllerManager(
+            Judged(cluster.client), clock, chosen(LOOPS), settings=Settings(volumes_dir=str(top))
+        )
         task = asyncio.create_task(manager.run())
         try:
-            await world.add(NODE, "n1")
-            await world.claim("data")
-            await create_directory(world.client, (await world.client.list(PERSISTENT_VOLUME)).items[0])
-            (await world.file("data")).write_text("first")
+            await cluster.add(NODE, "n1")
+            await cluster.claim("data")
+            await create_directory(cluster.client, (await cluster.client.list(PERSISTENT_VOLUME)).items[0])
+            (await cluster.file("data")).write_text("first")
             await clock.advance(1)
-            yield world
+            yield cluster
         finally:
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)
 
 
-def scenario(function):
-    async def main(tmp_path, monkeypatch):
-        async with world_in(tmp_path) as world:
-            world.monkeypatch = monkeypatch
-            await function(world)
-
-    return lambda tmp_path, monkeypatch: asyncio.run(main(tmp_path, monkeypatch))
+@pytest.fixture
+async def cluster(tmp_path, monkeypatch):
+    async with snapshot_cluster(tmp_path) as made:
+        made.monkeypatch = monkeypatch
+        yield made
 
 
-@scenario
-async def test_a_snapshot_outlives_its_claim_is_restored_and_waits_for_that_before_it_is_deleted(world):
-    await world.snapshot("nightly")
-    await world.claim("small", "nightly", size="1Mi")
-    await world.delete(PERSISTENT_VOLUME_CLAIM, "data")
-    assert (await world.status("nightly")).keys() == {"boundVolumeSnapshotContentName", "readyToUse"}
-    assert 'dataSource "nightly" is not ready' in await world.said("ProvisioningFailed")
-    await world.work()
-    await world.work()
-    status = await world.status("nightly")
+async def test_a_snapshot_outlives_its_claim_is_restored_and_waits_for_that_before_it_is_deleted(cluster):
+    await cluster.snapshot("nightly")
+    await cluster.claim("small", "nightly", size="1Mi")
+    await cluster.delete(PERSISTENT_VOLUME_CLAIM, "data")
+    assert (await cluster.status("nightly")).keys() == {"boundVolumeSnapshotContentName", "readyToUse"}
+    assert 'dataSource "nightly" is not ready' in await cluster.said("ProvisioningFailed")
+    await cluster.work()
+    await cluster.work()
+    status = await cluster.status("nightly")
     assert (status["readyToUse"], status["restoreSize"]) == (True, "1Gi")
-    assert [path.name for path in world.top.iterdir()] == world.copies()
-    assert "has 1Gi: request at least as much" in await world.said("ProvisioningFailed")
+    assert [path.name for path in cluster.top.iterdir()] == cluster.copies()
+    assert "has 1Gi: request at least as much" in await cluster.said("ProvisioningFailed")
 
-    await world.claim("restored", "nightly")
-    await world.delete(SNAPSHOT, "nightly")
-    assert await world.said("SnapshotDeletePending")
-    await world.delete(PERSISTENT_VOLUME_CLAIM, "small")
-    assert await world.names(SNAPSHOT) == ["nightly"]
-    await world.work()
-    await world.work()
-    assert (await world.file("restored")).read_text() == "first"
-    assert (await world.names(SNAPSHOT), await world.names(SNAPSHOT_CONTENT), world.copies()) == ([], [], [])
-    assert len(await world.names(PERSISTENT_VOLUME)) == 1
+    await cluster.claim("restored", "nightly")
+    await cluster.delete(SNAPSHOT, "nightly")
+    assert await cluster.said("SnapshotDeletePending")
+    await cluster.delete(PERSISTENT_VOLUME_CLAIM, "small")
+    assert await cluster.names(SNAPSHOT) == ["nightly"]
+    await cluster.work()
+    await cluster.work()
+    assert (await cluster.file("restored")).read_text() == "first"
+    assert (await cluster.names(SNAPSHOT), await cluster.names(SNAPSHOT_CONTENT), cluster.copies()) == ([], [], [])
+    assert len(await cluster.names(PERSISTENT_VOLUME)) == 1
 
 
-@scenario
-async def test_a_write_during_the_copy_fails_the_attempt_unless_the_class_allows_it(world):
+async def test_a_write_during_the_copy_fails_the_attempt_unless_the_class_allows_it(cluster):
     copy_tree = local_path_creation.copy_tree
 
     async def copy_and_write(source, target):
@@ -175,131 +173,128 @@ async def test_a_write_during_the_copy_fails_the_attempt_unless_the_class_allows
         await asyncio.sleep(0.02)  # longer than a tick of the clock for change times
         (source / "file").write_text("second")
 
-    await world.snapshot_class("busy", requireConsistency="false")
-    await world.snapshot("exact")
-    await world.snapshot("loose", volumeSnapshotClassName="busy")
-    world.monkeypatch.setattr(local_path_creation, "copy_tree", copy_and_write)
-    await world.work()
-    assert (await world.status("loose"))["readyToUse"]
-    assert "files changed during the copy" in (await world.status("exact"))["error"]["message"]
-    assert len(world.copies()) == 1
-    world.monkeypatch.setattr(local_path_creation, "copy_tree", copy_tree)
-    await world.work()
-    status = await world.status("exact")
+    await cluster.snapshot_class("busy", requireConsistency="false")
+    await cluster.snapshot("exact")
+    await cluster.snapshot("loose", volumeSnapshotClassName="busy")
+    cluster.monkeypatch.setattr(local_path_creation, "copy_tree", copy_and_write)
+    await cluster.work()
+    assert (await cluster.status("loose"))["readyToUse"]
+    assert "files changed during the copy" in (await cluster.status("exact"))["error"]["message"]
+    assert len(cluster.copies()) == 1
+    cluster.monkeypatch.setattr(local_path_creation, "copy_tree", copy_tree)
+    await cluster.work()
+    status = await cluster.status("exact")
     assert (status["readyToUse"], "error" in status) == (True, False)
 
 
-@scenario
-async def test_only_a_content_gives_another_namespace_access_and_retained_data_stays(world):
-    await world.snapshot_class("kept", "Retain")
-    await world.snapshot("nightly", volumeSnapshotClassName="kept")
-    await world.work()
-    (content,), (handle,) = await world.names(SNAPSHOT_CONTENT), world.copies()
-    await world.add(SNAPSHOT, "taken", "kube-public", spec={"source": {"volumeSnapshotContentName": content}})
-    await world.claim("copy", "taken", "kube-public")
-    assert "bound to a different snapshot" in (await world.status("taken", "kube-public"))["error"]["message"]
-    assert (await world.get(PERSISTENT_VOLUME_CLAIM, "copy", "kube-public"))["status"]["phase"] == "Pending"
+async def test_only_a_content_gives_another_namespace_access_and_retained_data_stays(cluster):
+    await cluster.snapshot_class("kept", "Retain")
+    await cluster.snapshot("nightly", volumeSnapshotClassName="kept")
+    await cluster.work()
+    (content,), (handle,) = await cluster.names(SNAPSHOT_CONTENT), cluster.copies()
+    await cluster.add(SNAPSHOT, "taken", "kube-public", spec={"source": {"volumeSnapshotContentName": content}})
+    await cluster.claim("copy", "taken", "kube-public")
+    assert "bound to a different snapshot" in (await cluster.status("taken", "kube-public"))["error"]["message"]
+    assert (await cluster.get(PERSISTENT_VOLUME_CLAIM, "copy", "kube-public"))["status"]["phase"] == "Pending"
 
-    await world.delete(SNAPSHOT, "nightly")
-    assert await world.names(SNAPSHOT_CONTENT) == [content]
-    await world.delete(SNAPSHOT_CONTENT, content)
-    await world.work()
-    assert (await world.names(SNAPSHOT_CONTENT), world.copies()) == ([], [handle])
-    for name, source in (("shared", handle), ("volume", (await world.file("data")).parent.name)):
+    await cluster.delete(SNAPSHOT, "nightly")
+    assert await cluster.names(SNAPSHOT_CONTENT) == [content]
+    await cluster.delete(SNAPSHOT_CONTENT, content)
+    await cluster.work()
+    assert (await cluster.names(SNAPSHOT_CONTENT), cluster.copies()) == ([], [handle])
+    for name, source in (("shared", handle), ("volume", (await cluster.file("data")).parent.name)):
         spec = {"driver": local_path.PROVISIONER, "deletionPolicy": "Delete", "source": {"snapshotHandle": source}}
-        await world.add(
+        await cluster.add(
             SNAPSHOT_CONTENT, name, spec=spec | {"volumeSnapshotRef": {"name": name, "namespace": "kube-public"}}
         )
-        await world.add(SNAPSHOT, name, "kube-public", spec={"source": {"volumeSnapshotContentName": name}})
-    assert "does not exist" in (await world.status("volume", "kube-public"))["error"]["message"]
-    await world.claim("imported", "shared", "kube-public")
-    await world.work()
-    assert (await world.file("imported", "kube-public")).read_text() == "first"
+        await cluster.add(SNAPSHOT, name, "kube-public", spec={"source": {"volumeSnapshotContentName": name}})
+    assert "does not exist" in (await cluster.status("volume", "kube-public"))["error"]["message"]
+    await cluster.claim("imported", "shared", "kube-public")
+    await cluster.work()
+    assert (await cluster.file("imported", "kube-public")).read_text() == "first"
 
 
-@scenario
-async def test_mistakes_are_reported_and_a_failed_snapshot_can_be_deleted(world):
+async def test_mistakes_are_reported_and_a_failed_snapshot_can_be_deleted(cluster):
     with pytest.raises(Invalid, match="exactly one of"):
-        await world.add(SNAPSHOT, "empty", spec={"source": {}})
-    await world.snapshot_class("odd", speed="high")
-    await world.claim("unused")
-    await world.add(SNAPSHOT, "unused", spec={"source": {"persistentVolumeClaimName": "unused"}})
-    await world.add(SNAPSHOT, "foreign", spec={"source": {"persistentVolumeClaimName": "elsewhere"}})
-    await world.snapshot("odd", volumeSnapshotClassName="odd")
-    await world.snapshot("unknown", volumeSnapshotClassName="unknown")
-    await world.snapshot("pending")
+        await cluster.add(SNAPSHOT, "empty", spec={"source": {}})
+    await cluster.snapshot_class("odd", speed="high")
+    await cluster.claim("unused")
+    await cluster.add(SNAPSHOT, "unused", spec={"source": {"persistentVolumeClaimName": "unused"}})
+    await cluster.add(SNAPSHOT, "foreign", spec={"source": {"persistentVolumeClaimName": "elsewhere"}})
+    await cluster.snapshot("odd", volumeSnapshotClassName="odd")
+    await cluster.snapshot("unknown", volumeSnapshotClassName="unknown")
+    await cluster.snapshot("pending")
     spec = {"driver": local_path.PROVISIONER, "deletionPolicy": "Delete", "source": {"snapshotHandle": "snapshot-1"}}
     spec |= {"sourceVolumeMode": "Block", "volumeSnapshotRef": {"name": "block", "namespace": "default"}}
-    await world.add(SNAPSHOT_CONTENT, "block", spec=spec)
-    await world.add(SNAPSHOT, "block", spec={"source": {"volumeSnapshotContentName": "block"}})
-    await world.delete(NODE, "n1")
-    await world.clock.advance(15)
-    assert await world.status("foreign") is None
-    assert "install the CRDs and the snapshot-controller" in await world.said("SnapshotNotHandled")
+    await cluster.add(SNAPSHOT_CONTENT, "block", spec=spec)
+    await cluster.add(SNAPSHOT, "block", spec={"source": {"volumeSnapshotContentName": "block"}})
+    await cluster.delete(NODE, "n1")
+    await cluster.clock.advance(15)
+    assert await cluster.status("foreign") is None
+    assert "install the CRDs and the snapshot-controller" in await cluster.said("SnapshotNotHandled")
     errors = {"unused": "no data yet", "odd": 'speed: "high"', "unknown": "must exist", "pending": "not in the cluster"}
     for name, error in (errors | {"block": "must be Filesystem"}).items():
-        assert error in (await world.status(name))["error"]["message"]
-        await world.delete(SNAPSHOT, name)
-    assert (await world.names(SNAPSHOT), await world.names(SNAPSHOT_CONTENT)) == (["foreign"], [])
-    assert not [name for name in await world.names(PERSISTENT_VOLUME) if name.startswith("snapshot-")]
+        assert error in (await cluster.status(name))["error"]["message"]
+        await cluster.delete(SNAPSHOT, name)
+    assert (await cluster.names(SNAPSHOT), await cluster.names(SNAPSHOT_CONTENT)) == (["foreign"], [])
+    assert not [name for name in await cluster.names(PERSISTENT_VOLUME) if name.startswith("snapshot-")]
 
 
-@scenario
-async def test_crds_and_the_writes_of_another_controller_cause_no_conflict(world):
-    await world.snapshot("nightly", volumeSnapshotClassName="later")
+async def test_crds_and_the_writes_of_another_controller_cause_no_conflict(cluster):
+    await cluster.snapshot("nightly", volumeSnapshotClassName="later")
     theirs = {"status": {"error": {"message": "Failed to get snapshot class"}}}
-    await world.client.patch(SNAPSHOT, "nightly", theirs, "default", subresource="status")
-    assert await world.names(CRD) == []
+    await cluster.client.patch(SNAPSHOT, "nightly", theirs, "default", subresource="status")
+    assert await cluster.names(CRD) == []
     for definition in definitions():
         definition["metadata"]["annotations"] = {"api-approved.kubernetes.io": "https://example.com/review"}
-        await world.client.create(CRD, definition)
-    await world.clock.advance(5)
-    assert (await world.status("nightly"))["error"]["message"] == "Failed to get snapshot class"
-    await world.snapshot_class("later")
-    await world.work()
-    assert (await world.status("nightly"))["readyToUse"]
+        await cluster.client.create(CRD, definition)
+    await cluster.clock.advance(5)
+    assert (await cluster.status("nightly"))["error"]["message"] == "Failed to get snapshot class"
+    await cluster.snapshot_class("later")
+    await cluster.work()
+    assert (await cluster.status("nightly"))["readyToUse"]
     for kind in (SNAPSHOT, SNAPSHOT_CONTENT):
-        (obj,) = (await world.client.list(kind)).items
+        (obj,) = (await cluster.client.list(kind)).items
         obj["metadata"]["finalizers"].append(f"{UPSTREAM}bound-protection")
-        await world.client.update(kind, obj)
+        await cluster.client.update(kind, obj)
 
-    await world.delete(CRD, SNAPSHOT.qualified_name)
-    await world.work()
-    assert (await world.names(SNAPSHOT), world.copies(), len(await world.names(CRD))) == ([], [], 2)
-    await world.snapshot("again")
-    await world.work()
-    assert (await world.status("again"))["readyToUse"]
+    await cluster.delete(CRD, SNAPSHOT.qualified_name)
+    await cluster.work()
+    assert (await cluster.names(SNAPSHOT), cluster.copies(), len(await cluster.names(CRD))) == ([], [], 2)
+    await cluster.snapshot("again")
+    await cluster.work()
+    assert (await cluster.status("again"))["readyToUse"]
 
 
-@scenario
-async def test_a_source_stays_until_its_snapshot_has_started_and_is_copied(world):
-    source = await world.file("data")
-    await world.snapshot_class("odd", speed="high")
-    await world.snapshot("nightly", volumeSnapshotClassName="odd")
-    await world.delete(PERSISTENT_VOLUME_CLAIM, "data")
-    await world.work()
-    await world.client.patch(SNAPSHOT_CLASS, "odd", {"parameters": None})
-    await world.clock.advance(1)
-    await world.delete(PERSISTENT_VOLUME, source.parent.name)
-    volumes = (await world.client.list(PERSISTENT_VOLUME)).items
-    cleanup = LocalPathCleanup(world.node, "n1", lambda path: any(path in local_path.being_cloned(v) for v in volumes))
+async def test_a_source_stays_until_its_snapshot_has_started_and_is_copied(cluster):
+    source = await cluster.file("data")
+    await cluster.snapshot_class("odd", speed="high")
+    await cluster.snapshot("nightly", volumeSnapshotClassName="odd")
+    await cluster.delete(PERSISTENT_VOLUME_CLAIM, "data")
+    await cluster.work()
+    await cluster.client.patch(SNAPSHOT_CLASS, "odd", {"parameters": None})
+    await cluster.clock.advance(1)
+    await cluster.delete(PERSISTENT_VOLUME, source.parent.name)
+    volumes = (await cluster.client.list(PERSISTENT_VOLUME)).items
+    cleanup = LocalPathCleanup(
+        cluster.node, "n1", lambda path: any(path in local_path.being_cloned(v) for v in volumes)
+    )
     assert await cleanup.reconcile(volumes[0])
     assert source.read_text() == "first"
 
 
-@scenario
-async def test_an_expansion_follows_a_lowered_request_only_after_the_node_has_given_up(world):
-    name = (await world.file("data")).parent.name
-    await world.client.patch(
+async def test_an_expansion_follows_a_lowered_request_only_after_the_node_has_given_up(cluster):
+    name = (await cluster.file("data")).parent.name
+    await cluster.client.patch(
         PERSISTENT_VOLUME, name, {"metadata": {"annotations": {local_path.SIZED_ANNOTATION: "true"}}}
     )
 
     async def sizes_after(patch, subresource=None):
-        await world.client.patch(PERSISTENT_VOLUME_CLAIM, "data", patch, "default", subresource=subresource)
-        await world.clock.advance(1)
-        status = (await world.get(PERSISTENT_VOLUME_CLAIM, "data"))["status"]
+        await cluster.client.patch(PERSISTENT_VOLUME_CLAIM, "data", patch, "default", subresource=subresource)
+        await cluster.clock.advance(1)
+        status = (await cluster.get(PERSISTENT_VOLUME_CLAIM, "data"))["status"]
         assert status["allocatedResourceStatuses"] == {"storage": "NodeResizePending"}
-        return status["allocatedResources"], (await world.get(PERSISTENT_VOLUME, name))["spec"]["capacity"]
+        return status["allocatedResources"], (await cluster.get(PERSISTENT_VOLUME, name))["spec"]["capacity"]
 
     for size in ("20Ti", "2Gi"):
         assert await sizes_after({"spec": {"resources": {"requests": {"storage": size}}}}) == ({"storage": "20Ti"},) * 2
@@ -307,18 +302,15 @@ async def test_an_expansion_follows_a_lowered_request_only_after_the_node_has_gi
     assert await sizes_after(failed, "status") == ({"storage": "2Gi"},) * 2
 
 
-def test_simulated_nodes_restore_and_delete_snapshots_without_data():
-    async def main():
-        async with simulated_cluster(1) as cluster:
-            world = World(cluster._server, cluster.clock, None)
-            await world.client.create(NODE, {"metadata": {"name": "n1", "labels": {"kajitori.dev/simulated": "true"}}})
-            await world.claim("data")
-            await world.snapshot("nightly")
-            await world.claim("restored", "nightly")
-            assert (await world.get(PERSISTENT_VOLUME_CLAIM, "restored"))["status"]["phase"] == "Bound"
-            await world.delete(SNAPSHOT, "nightly")
-            for name in ("data", "restored"):
-                await world.delete(PERSISTENT_VOLUME_CLAIM, name)
-            assert await world.names(PERSISTENT_VOLUME) == []
-
-    asyncio.run(main())
+async def test_simulated_nodes_restore_and_delete_snapshots_without_data():
+    async with simulated_cluster(1) as simulated:
+        cluster = SnapshotCluster(simulated._server, simulated.clock, None)
+        await cluster.client.create(NODE, {"metadata": {"name": "n1", "labels": {"kajitori.dev/simulated": "true"}}})
+        await cluster.claim("data")
+        await cluster.snapshot("nightly")
+        await cluster.claim("restored", "nightly")
+        assert (await cluster.get(PERSISTENT_VOLUME_CLAIM, "restored"))["status"]["phase"] == "Bound"
+        await cluster.delete(SNAPSHOT, "nightly")
+        for name in ("data", "restored"):
+            await cluster.delete(PERSISTENT_VOLUME_CLAIM, name)
+        assert await cluster.names(PERSISTENT_VOLUME) == []

@@ -186,8 +186,8 @@ async def rounds(loops: Any, count: int) -> None:
         await loops.run_pods()
 
 
-def test_pods_and_claims_come_in_order_and_claims_outlive_them(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pods_and_claims_come_in_order_and_claims_outlive_them(loops: Any) -> None:
+    async with loops.started([StatefulSetController]):
         loops.api.put(STATEFUL_SET, make_set(3))
         await loops.settle()
         assert [p["metadata"]["name"] for p in loops.api.all(POD)] == ["db-0"]
@@ -204,29 +204,27 @@ def test_pods_and_claims_come_in_order_and_claims_outlive_them(loops: Any) -> No
         assert [p["metadata"]["name"] for p in loops.api.all(POD)] == ["db-0"]
         assert len(loops.api.all(PERSISTENT_VOLUME_CLAIM)) == 3
 
-    loops.run([StatefulSetController], scenario)
     assert "SuccessfulCreate: Create Pod db-0 in StatefulSet db successful" in loops.api.events()
     assert "SuccessfulDelete: Delete Pod db-2 in StatefulSet db successful" in loops.api.events()
     assert loops.api.one(POD, "db-0")["metadata"]["generateName"] == "db-"
 
 
-def test_rejected_claim_is_reported(loops: Any) -> None:
+async def test_rejected_claim_is_reported(loops: Any) -> None:
     def reject(verb: str, resource: Any, _obj: Any) -> None:
         if (verb, resource) == ("create", PERSISTENT_VOLUME_CLAIM):
             raise Forbidden("exceeded quota: small")
 
-    async def scenario() -> None:
+    loops.api.reject = reject
+    async with loops.started([StatefulSetController]):
         loops.api.put(STATEFUL_SET, make_set(1))
         await loops.settle()
 
-    loops.api.reject = reject
-    loops.run([StatefulSetController], scenario)
     claim = "Create Claim data-db-0 for Pod db-0 in StatefulSet db failed error: exceeded quota: small"
     assert f"FailedCreate: {claim}" in loops.api.events()
 
 
-def test_rolling_update_starts_at_the_highest_ordinal_and_undo_reuses_the_revision(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_rolling_update_starts_at_the_highest_ordinal_and_undo_reuses_the_revision(loops: Any) -> None:
+    async with loops.started([StatefulSetController]):
         loops.api.put(STATEFUL_SET, make_set(2))
         await loops.settle()
         await rounds(loops, 3)
@@ -248,11 +246,9 @@ def test_rolling_update_starts_at_the_highest_ordinal_and_undo_reuses_the_revisi
         assert sorted(r["revision"] for r in revisions) == [2, 3]
         assert all("controller.kubernetes.io/hash" in r["metadata"]["labels"] for r in revisions)
 
-    loops.run([StatefulSetController], scenario)
 
-
-def test_a_pod_that_the_set_takes_over_gets_its_label_and_an_event(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_pod_that_the_set_takes_over_gets_its_label_and_an_event(loops: Any) -> None:
+    async with loops.started([StatefulSetController]):
         loops.api.put(STATEFUL_SET, make_set(1))
         await loops.settle()
         await rounds(loops, 1)
@@ -260,12 +256,11 @@ def test_a_pod_that_the_set_takes_over_gets_its_label_and_an_event(loops: Any) -
         await loops.settle()
         assert loops.api.one(POD, "db-0")["metadata"]["labels"]["statefulset.kubernetes.io/pod-name"] == "db-0"
 
-    loops.run([StatefulSetController], scenario)
     assert "SuccessfulUpdate: Update Pod db-0 in StatefulSet db successful" in loops.api.events()
 
 
-def test_a_revision_stays_with_its_set_whatever_its_labels(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_revision_stays_with_its_set_whatever_its_labels(loops: Any) -> None:
+    async with loops.started([StatefulSetController]):
         loops.api.put(STATEFUL_SET, make_set(1))
         await loops.settle()
         name = loops.api.one(STATEFUL_SET, "db")["status"]["updateRevision"]
@@ -274,11 +269,9 @@ def test_a_revision_stays_with_its_set_whatever_its_labels(loops: Any) -> None:
         (revision,) = loops.api.all(CONTROLLER_REVISION)
         assert revision["metadata"]["ownerReferences"][0]["name"] == "db"
 
-    loops.run([StatefulSetController], scenario)
 
-
-def test_a_settled_set_writes_nothing(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_settled_set_writes_nothing(loops: Any) -> None:
+    async with loops.started([StatefulSetController]):
         loops.api.put(STATEFUL_SET, make_set(2))
         await loops.settle()
         await rounds(loops, 3)
@@ -286,11 +279,9 @@ def test_a_settled_set_writes_nothing(loops: Any) -> None:
         await loops.settle(7200)
         assert len(loops.api.calls) == calls
 
-    loops.run([StatefulSetController], scenario)
 
-
-def test_deleted_claim_is_recreated_for_a_pending_pod(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_deleted_claim_is_recreated_for_a_pending_pod(loops: Any) -> None:
+    async with loops.started([StatefulSetController]):
         loops.api.put(STATEFUL_SET, make_set(1))
         await loops.settle()
         loops.api.edit(POD, "db-0", lambda p: p.update(status={"phase": "Pending"}))
@@ -298,11 +289,9 @@ def test_deleted_claim_is_recreated_for_a_pending_pod(loops: Any) -> None:
         await loops.settle()
         assert len(loops.api.all(PERSISTENT_VOLUME_CLAIM)) == 1
 
-    loops.run([StatefulSetController], scenario)
 
-
-def test_a_pod_waits_until_its_predecessors_claim_is_collected(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_pod_waits_until_its_predecessors_claim_is_collected(loops: Any) -> None:
+    async with loops.started([StatefulSetController]):
         meta = {"name": "data-db-0", "namespace": "default", "ownerReferences": [owner("Pod", "db-0", "p0")]}
         loops.api.put(PERSISTENT_VOLUME_CLAIM, {"metadata": meta})
         policy = {"whenDeleted": "Retain", "whenScaled": "Delete"}
@@ -312,8 +301,6 @@ def test_a_pod_waits_until_its_predecessors_claim_is_collected(loops: Any) -> No
         loops.api.remove(PERSISTENT_VOLUME_CLAIM, "data-db-0")
         await loops.settle()
         assert len(loops.api.all(POD)) == len(loops.api.all(PERSISTENT_VOLUME_CLAIM)) == 1
-
-    loops.run([StatefulSetController], scenario)
 
 
 def test_pod_without_an_ordinal_hides_no_other() -> None:

@@ -1,4 +1,3 @@
-import asyncio
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock
@@ -114,8 +113,8 @@ def test_smallest_matching_volume_is_chosen(
     assert free.find(claim) is None
 
 
-def test_a_claim_and_a_volume_are_bound_to_each_other(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_claim_and_a_volume_are_bound_to_each_other(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim())
         await loops.settle()
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["status"]["phase"] == "Pending"
@@ -139,11 +138,9 @@ def test_a_claim_and_a_volume_are_bound_to_each_other(loops: Any) -> None:
         assert loops.api.all(PERSISTENT_VOLUME_CLAIM) == []
         assert loops.api.one(PERSISTENT_VOLUME, "v")["status"]["phase"] == "Released"
 
-    loops.run(LOOPS, scenario)
 
-
-def test_volume_attributes_class_is_reported_only_at_binding(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_volume_attributes_class_is_reported_only_at_binding(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(volumeAttributesClassName="gold"))
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", phase="", volumeAttributesClassName="gold"))
         await loops.settle()
@@ -155,11 +152,9 @@ def test_volume_attributes_class_is_reported_only_at_binding(loops: Any) -> None
         claim = loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")
         assert claim["status"]["currentVolumeAttributesClassName"] == "gold"
 
-    loops.run(LOOPS, scenario)
 
-
-def test_wait_for_first_consumer_event_names_the_pod(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_wait_for_first_consumer_event_names_the_pod(loops: Any) -> None:
+    async with loops.started(LOOPS):
         spec = {"provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer"}
         loops.api.put(STORAGE_CLASS, {"metadata": {"name": "local"}, **spec})
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", storageClassName="local"))
@@ -170,31 +165,27 @@ def test_wait_for_first_consumer_event_names_the_pod(loops: Any) -> None:
         await loops.settle(20)
         assert "volumeName" not in loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["spec"]
 
-    loops.run(LOOPS, scenario)
     assert list(dict.fromkeys(loops.api.events())) == [
         "WaitForFirstConsumer: waiting for first consumer to be created before binding",
         "WaitForPodScheduled: waiting for pod p to be scheduled",
     ]
 
 
-def test_pending_claim_event_is_repeated_before_it_expires(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_pending_claim_event_is_repeated_before_it_expires(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName=""))
         await loops.settle(3 * 3600)
         reported = [parse_timestamp(event["lastTimestamp"]) for event in loops.api.all(EVENT)]
         assert loops.clock.now() - max(reported) < 3600
 
-    loops.run(LOOPS, scenario)
 
-
-def test_mismatch_of_a_reserved_volume_is_reported_on_volume_and_claim(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_mismatch_of_a_reserved_volume_is_reported_on_volume_and_claim(loops: Any) -> None:
+    async with loops.started([VolumeController]):
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(volumeMode="Block"))
         uid = loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["metadata"]["uid"]
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", claimRef=MINE | {"uid": uid}))
         await loops.settle()
 
-    loops.run([VolumeController], scenario)
     assert sorted(loops.api.events()) == [
         'VolumeMismatch: Cannot bind PersistentVolume "v" to requested PersistentVolumeClaim due to incompatible '
         "volumeMode.",
@@ -203,14 +194,14 @@ def test_mismatch_of_a_reserved_volume_is_reported_on_volume_and_claim(loops: An
     ]
 
 
-def test_default_class_is_assigned_retroactively(loops: Any) -> None:
+async def test_default_class_is_assigned_retroactively(loops: Any) -> None:
     """A claim that asks for volumes without a class does not get it."""
 
     def a_class(name: str, is_default: str) -> dict[str, Any]:
         marks = {"storageclass.kubernetes.io/is-default-class": is_default}
         return {"metadata": {"name": name, "annotations": marks}, "provisioner": "example.com/disk"}
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(name="none"))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName=None))
         loops.api.put(STORAGE_CLASS, a_class("other", "false"))
@@ -221,11 +212,9 @@ def test_default_class_is_assigned_retroactively(loops: Any) -> None:
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["spec"]["storageClassName"] == "fast"
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "none")["spec"]["storageClassName"] == ""
 
-    loops.run(LOOPS, scenario)
 
-
-def test_lost_volume_is_reported(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_lost_volume_is_reported(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(PERSISTENT_VOLUME, make_volume("v"))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim())
         await loops.settle()
@@ -233,13 +222,12 @@ def test_lost_volume_is_reported(loops: Any) -> None:
         await loops.settle()
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["status"]["phase"] == "Lost"
 
-    loops.run(LOOPS, scenario)
     lost = "ClaimLost: Bound claim has lost its PersistentVolume. Data on the volume is lost!"
     assert lost in loops.api.events()
 
 
-def test_misbound_claim_is_marked_lost(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_misbound_claim_is_marked_lost(loops: Any) -> None:
+    async with loops.started([ClaimBinder]):
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", claimRef=MINE | {"uid": "another"}))
         claim = make_claim(volumeName="v")
         claim["metadata"]["annotations"] = {"pv.kubernetes.io/bind-completed": "yes"}
@@ -247,24 +235,22 @@ def test_misbound_claim_is_marked_lost(loops: Any) -> None:
         await loops.settle()
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["status"]["phase"] == "Lost"
 
-    loops.run([ClaimBinder], scenario)
     message = "Two claims are bound to the same volume, this one is bound incorrectly"
     assert loops.api.events() == [f"ClaimMisbound: {message}"]
 
 
-def test_claim_naming_a_mismatched_volume_stays_pending(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_claim_naming_a_mismatched_volume_stays_pending(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", "1Gi"))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim("2Gi", volumeName="v"))
         await loops.settle()
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["status"]["phase"] == "Pending"
 
-    loops.run(LOOPS, scenario)
     assert 'VolumeMismatch: Cannot bind to requested volume "v": requested PV is too small' in loops.api.events()
 
 
-def test_claim_in_use_and_bound_volume_are_protected_from_deletion(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_claim_in_use_and_bound_volume_are_protected_from_deletion(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(PERSISTENT_VOLUME, make_volume("v"))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim())
         volumes = [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]
@@ -280,11 +266,9 @@ def test_claim_in_use_and_bound_volume_are_protected_from_deletion(loops: Any) -
         await loops.settle()
         assert loops.api.all(PERSISTENT_VOLUME_CLAIM) == loops.api.all(PERSISTENT_VOLUME) == []
 
-    loops.run(LOOPS, scenario)
 
-
-def test_volume_attributes_class_is_protected_while_referenced(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_volume_attributes_class_is_protected_while_referenced(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(VOLUME_ATTRIBUTES_CLASS, {"metadata": {"name": "fast"}, "driverName": "d.example.com"})
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", volumeAttributesClassName="fast"))
         changing = make_claim(storageClassName="other")
@@ -302,8 +286,6 @@ def test_volume_attributes_class_is_protected_while_referenced(loops: Any) -> No
         await loops.settle()
         assert loops.api.all(VOLUME_ATTRIBUTES_CLASS) == []
 
-    loops.run(LOOPS, scenario)
-
 
 def local_class(**fields: Any) -> dict[str, Any]:
     return {
@@ -319,8 +301,8 @@ def choose_node(claim: dict[str, Any]) -> None:
     claim["metadata"].setdefault("annotations", {})[ANNOTATION_SELECTED_NODE] = "a"
 
 
-def test_a_directory_is_made_where_the_pod_runs_and_removed_with_its_claim(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_directory_is_made_where_the_pod_runs_and_removed_with_its_claim(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(NODE, NODE_A)
         loops.api.put(STORAGE_CLASS, local_class())
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="local-path"))
@@ -341,14 +323,13 @@ def test_a_directory_is_made_where_the_pod_runs_and_removed_with_its_claim(loops
         loops.api.edit(PERSISTENT_VOLUME, name, lambda v: v["metadata"].pop("finalizers"))
         assert loops.api.all(PERSISTENT_VOLUME) == []
 
-    loops.run(LOOPS, scenario)
     events = loops.api.events()
     assert "WaitForFirstConsumer: waiting for first consumer to be created before binding" in events
     assert any(e.startswith("ProvisioningSucceeded: Successfully provisioned volume pvc-") for e in events)
 
 
-def test_legacy_class_is_created_for_a_claim_that_names_it(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_legacy_class_is_created_for_a_claim_that_names_it(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(NODE, NODE_A)
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="fast"))
         await loops.settle()
@@ -358,11 +339,9 @@ def test_legacy_class_is_created_for_a_claim_that_names_it(loops: Any) -> None:
         await loops.settle()
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "old")["status"]["phase"] == "Bound"
 
-    loops.run(LOOPS, scenario)
 
-
-def test_volume_of_a_removed_node_is_released(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_volume_of_a_removed_node_is_released(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(NODE, NODE_A)
         loops.api.put(STORAGE_CLASS, local_class(volumeBindingMode="Immediate"))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="local-path"))
@@ -373,8 +352,6 @@ def test_volume_of_a_removed_node_is_released(loops: Any) -> None:
         loops.api.remove(NODE, "a")
         await loops.settle()
         assert loops.api.all(PERSISTENT_VOLUME) == []
-
-    loops.run(LOOPS, scenario)
 
 
 def test_unsupported_claim_options_are_reported() -> None:
@@ -395,17 +372,17 @@ def phase_of(loops: Any) -> str:
     return str(loops.api.one(PERSISTENT_VOLUME, "v")["status"]["phase"])
 
 
-def test_only_directories_below_tmp_are_removed(tmp_path: Path) -> None:
+async def test_only_directories_below_tmp_are_removed(tmp_path: Path) -> None:
     (tmp_path / "data" / "deep").mkdir(parents=True)
     (tmp_path / "away").symlink_to("/etc")
-    asyncio.run(remove_directory(f"{tmp_path}/data"))
+    await remove_directory(f"{tmp_path}/data")
     assert not (tmp_path / "data").exists()
     for path in ("/", "/tmp", "/etc/passwd", "/tmp/..", f"{tmp_path}/away/passwd", "/tmp/../etc/passwd"):
         with pytest.raises(PermissionError, match="only supports"):
-            asyncio.run(remove_directory(path))
+            await remove_directory(path)
 
 
-def test_static_directory_is_deleted_under_reclaim_policy_delete(loops: Any, monkeypatch: Any) -> None:
+async def test_static_directory_is_deleted_under_reclaim_policy_delete(loops: Any, monkeypatch: Any) -> None:
     removed = []
 
     async def remove(path: str) -> None:
@@ -415,7 +392,7 @@ def test_static_directory_is_deleted_under_reclaim_policy_delete(loops: Any, mon
 
     monkeypatch.setattr(volumes, "remove_directory", remove)
 
-    async def scenario() -> None:
+    async with loops.started([VolumeController], Settings(removes_host_paths=True)):
         release(loops, "Delete")
         await loops.settle()
         assert (removed, loops.api.all(PERSISTENT_VOLUME)) == (["/tmp/data"], [])
@@ -423,12 +400,11 @@ def test_static_directory_is_deleted_under_reclaim_policy_delete(loops: Any, mon
         await loops.settle()
         assert phase_of(loops) == "Failed"
 
-    loops.run([VolumeController], scenario, Settings(removes_host_paths=True))
     assert loops.api.list_warnings() == {"VolumeFailedDelete"}
 
 
-def test_a_volume_to_be_recycled_is_wiped_by_a_pod_and_free_again(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_a_volume_to_be_recycled_is_wiped_by_a_pod_and_free_again(loops: Any) -> None:
+    async with loops.started([VolumeController]):
         release(loops, "Recycle")
         await loops.settle()
         pod = loops.api.one(POD, "recycler-for-v")
@@ -445,12 +421,11 @@ def test_a_volume_to_be_recycled_is_wiped_by_a_pod_and_free_again(loops: Any) ->
         assert "claimRef" not in loops.api.one(PERSISTENT_VOLUME, "v")["spec"]
         assert loops.api.all(POD) == []
 
-    loops.run([VolumeController], scenario)
     assert loops.api.list_warnings() == {"VolumeFailedRecycle"}
 
 
-def test_one_free_volume_requeues_one_waiting_claim(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_one_free_volume_requeues_one_waiting_claim(loops: Any) -> None:
+    async with loops.started([ClaimBinder, VolumeController]):
         for number in range(30):
             loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(name=f"c{number}"))
         await loops.settle()
@@ -461,8 +436,6 @@ def test_one_free_volume_requeues_one_waiting_claim(loops: Any) -> None:
         bound = [c for c in loops.api.all(PERSISTENT_VOLUME_CLAIM) if c["status"]["phase"] == "Bound"]
         assert len(bound) == 3
         assert len(loops.api.calls) - calls < 30
-
-    loops.run([ClaimBinder, VolumeController], scenario)
 
 
 def zones(*names: str) -> list[dict[str, Any]]:
@@ -480,22 +453,21 @@ def zones(*names: str) -> list[dict[str, Any]]:
         ({}, {"allowedTopologies": zones("nowhere")}, "allowedTopologies"),
     ],
 )
-def test_a_claim_that_a_directory_cannot_honor_stays_pending(
+async def test_a_claim_that_a_directory_cannot_honor_stays_pending(
     loops: Any, claim: dict[str, Any], storage_class: dict[str, Any], named: str
 ) -> None:
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         loops.api.put(NODE, NODE_A)
         loops.api.put(STORAGE_CLASS, local_class(volumeBindingMode="Immediate", **storage_class))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="local-path", **claim))
         await loops.settle()
         assert loops.api.all(PERSISTENT_VOLUME) == []
 
-    loops.run(LOOPS, scenario)
     assert any(event.startswith("ProvisioningFailed") and named in event for event in loops.api.events())
 
 
-def test_topologies_choose_the_node_and_limits_are_reported_as_ignored(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_topologies_choose_the_node_and_limits_are_reported_as_ignored(loops: Any) -> None:
+    async with loops.started(LOOPS):
         loops.api.put(NODE, NODE_A)
         loops.api.put(NODE, {"metadata": {"name": "b", "labels": {"zone": "east"}}, "spec": {}})
         loops.api.put(STORAGE_CLASS, local_class(volumeBindingMode="Immediate", allowedTopologies=zones("east")))
@@ -507,11 +479,10 @@ def test_topologies_choose_the_node_and_limits_are_reported_as_ignored(loops: An
         await loops.settle()
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["status"]["capacity"] == {"storage": "2Gi"}
 
-    loops.run(LOOPS, scenario)
     assert {"LimitIgnored", "VolumeResizeSuccessful"} <= {event.partition(":")[0] for event in loops.api.events()}
 
 
-def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays_on_that_machine(loops: Any) -> None:
+async def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays_on_that_machine(loops: Any) -> None:
     def put(name: str, node: str, **spec: Any) -> None:
         claim = make_claim(name=name, storageClassName="local-path", **spec)
         claim["metadata"]["annotations"] = {ANNOTATION_SELECTED_NODE: node}
@@ -523,7 +494,7 @@ def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays_on_th
     def created(volume: dict[str, Any]) -> None:
         del volume["metadata"]["annotations"][local_path.NEW_ANNOTATION]
 
-    async def scenario() -> None:
+    async with loops.started(LOOPS):
         for name in ("node-1", "node-2", "joined"):
             loops.api.put(NODE, {"metadata": {"name": name}, "spec": {}})
         loops.api.put(STORAGE_CLASS, local_class())
@@ -543,8 +514,6 @@ def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays_on_th
         await loops.settle()
         assert "deletionTimestamp" in loops.api.one(PERSISTENT_VOLUME, source["metadata"]["name"])["metadata"]
 
-    loops.run(LOOPS, scenario)
-
 
 def test_each_field_of_claims_and_classes_is_implemented_reported_or_rejected() -> None:
     table, schemas = local_path_fields, definitions()
@@ -555,8 +524,8 @@ def test_each_field_of_claims_and_classes_is_implemented_reported_or_rejected() 
     assert sorted(of_classes) == sorted(schemas["io.k8s.api.storage.v1.StorageClass"]["properties"])
 
 
-def test_reserved_volume_keeps_its_data_when_the_claim_binds_another(loops: Any) -> None:
-    async def scenario() -> None:
+async def test_reserved_volume_keeps_its_data_when_the_claim_binds_another(loops: Any) -> None:
+    async with loops.started([VolumeController]):
         claim = loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(volumeName="other"))
         reference = MINE | {"uid": claim["metadata"]["uid"]}
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", claimRef=reference, persistentVolumeReclaimPolicy="Recycle"))
@@ -565,14 +534,11 @@ def test_reserved_volume_keeps_its_data_when_the_claim_binds_another(loops: Any)
         assert (volume["spec"]["claimRef"], volume["status"]["phase"]) == (MINE, "Available")
         assert not loops.api.all(POD)
 
-    loops.run([VolumeController], scenario)
-
 
 def test_rejected_field_of_a_claim_is_named_by_its_path() -> None:
     assert unsupported({"spec": {"selector": {"matchLabels": {"a": "b"}}}}).lower().startswith("claim.spec.selector")
 
 
-@pytest.mark.anyio
 async def test_a_hand_made_csi_volume_stays_released_for_its_driver_to_delete() -> None:
     volume = make_volume("v", phase="Released", csi={"driver": "disk.example.com", "volumeHandle": "one"})
     volume["spec"]["persistentVolumeReclaimPolicy"] = "Delete"

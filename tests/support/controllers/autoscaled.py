@@ -131,6 +131,7 @@ def condition(loops: Any, kind: str, name: str = "web") -> tuple[str, str, str]:
     return found["status"], found["reason"], found["message"]
 
 
-def run(loops: Any, scenario: Any) -> None:
+def autoscaling(loops: Any) -> Any:
+    """Returns a context manager in which the autoscaler runs."""
     loops.api.kinds = [DEPLOYMENT]
-    loops.run([DiscoveryController, HorizontalPodAutoscalerController], scenario)
+    return loops.started([DiscoveryController, HorizontalPodAutoscalerController])
