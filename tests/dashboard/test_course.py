@@ -14,6 +14,7 @@ from tools.harness.dashboard import Terminal, dashboard, signed_in
 
 pytestmark = pytest.mark.slow
 CONTRAST = ("color-contrast", "link-in-text-block")
+WITH_FILES = {"files": {"given.txt": "given\n", "own.txt": "the lesson's\n"}}
 
 
 @pytest.fixture(scope="module")
@@ -22,6 +23,7 @@ def shared_page(browser, cluster, tmp_path_factory):
     step["explanation"] = "前の行と\n次の行\n2. two\n3. three"
     file = tmp_path_factory.mktemp("lessons") / "mine.yaml"
     file.write_text(lesson_text(step, {"text": f"`{MARKUP}`"}, title=f"Mine {MARKUP}", summary=MARKUP), "utf-8")
+    file.with_name("old.yaml").write_text(lesson_text(WITH_FILES, name="old", title="Earlier"), "utf-8")
     with dashboard(cluster.kubeconfig, f"--lessons={file.parent}") as served, signed_in(browser, served) as page:
         yield page
         page.evaluate("localStorage.removeItem('kajitori:/:lesson')")
@@ -108,8 +110,17 @@ def test_a_teachers_text_stays_text(page):
         ["前の行と次の行", "two", "three"]
     )
     Panel(page).press("All lessons")
-    expect(page.locator(".lessons li")).to_have_count(28)
+    expect(page.locator(".lessons li")).to_have_count(29)
     assert accessibility_faults(page) == []
+
+
+def test_a_lesson_without_a_folder_works_in_the_home_directory_and_names_the_files_that_it_keeps(page):
+    terminal, panel = Terminal(page), Panel(page)
+    panel.start("Pods and containers")
+    assert terminal.run("mkdir ~/book; echo book > ~/book/a; echo own > ~/own.txt; pwd").endswith("/lesson-pods\n")
+    panel.start("Earlier")
+    shows(page, "Your version of own.txt is kept", within=".editor-pane")
+    assert terminal.run("cat book/a given.txt ~/given.txt own.txt") == "[cd ~]\nbook\ngiven\ngiven\nown\n"
 
 
 def test_the_lesson_on_raft_leads_to_the_recording_where_there_is_no_etcd(page):

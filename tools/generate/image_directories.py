@@ -1,4 +1,4 @@
-"""python -m tools.generate.image_directories debian=FILE alpine=FILE: lists the directories of real base images.
+"""python -m tools.generate.image_directories debian=FILE alpine=FILE busybox=FILE: lists base images' directories.
 
 Each FILE is a root file system as a tar archive, such as that of `docker export`. The playground's images get them.
 """

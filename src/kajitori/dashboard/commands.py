@@ -32,7 +32,7 @@ class Workspace:
         self._files: dict[str, str] = {}
         self._namespace = self.shell.context.namespace
         self._lesson: Object = {}
-        """The `run` and `folder` of the running lesson, if it has files."""
+        """The `run` and `folder` of the running lesson, if it has a folder."""
         self._entered = ""
 
     def update(self, params: Params) -> None:

@@ -93,7 +93,7 @@ class Course:
             for step in lesson.steps
         ]
         about = _summarize(lesson) | {name: getattr(lesson, name) for name in ("namespace", "page", "nodes", "etcd")}
-        about["pictures"] = encode_pictures(lesson)
+        about |= {"pictures": encode_pictures(lesson), "hasFolder": lesson.has_folder}
         lacks_containers = lesson.containers and not cluster.containers
         missing = "containers" if lacks_containers else await classroom.missing_for(cluster.client, lesson)
         run = await classroom.running(cluster.client, lesson)

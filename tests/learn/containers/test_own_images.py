@@ -123,3 +123,6 @@ async def test_a_base_image_has_the_directories_of_the_real_one():
         await learner.do("docker run --rm debian mkdir /usr/src/app /var/www /var/lock/a")
         await learner.do(f"{test('alpine', '/etc/periodic')} && {test('centos:7', '/usr/src')}")
         assert (await learner.enter(test("alpine", "/usr/src"))).code == 1
+        listing = await learner.enter("docker run --rm busybox ls / /etc/network/.. /var/spool")
+        assert {"lib64", "network", "mail"} <= (names := set(listing.out.split())) and not names & {"sbin", "opt"}
+        assert (await learner.enter("docker run --rm busybox stat -c %a /root")).out == "700\n"

@@ -92,3 +92,9 @@ def test_the_manual_has_a_valid_example_and_names_every_variable(page):
     manual = (ROOT / "docs" / page).read_text("utf-8")
     assert read_lesson(Path("a.yaml"), manual.split("```yaml\n")[1].partition("```")[0]).name == "jobs"
     assert [name for name in VARIABLES if f"`{name}`" not in manual] == []
+
+
+def test_built_in_lessons_keep_their_files_in_a_folder_and_others_only_if_they_ask():
+    assert all(each.has_folder for each in built_in() if any(step.files for step in each.steps))
+    assert not read_lesson(Path("a.yaml"), lesson_text({"files": {"a": ""}})).has_folder
+    assert read_lesson(Path("a.yaml"), lesson_text(folder=True)).has_folder

@@ -29,6 +29,8 @@ export interface LessonStep {
 
 export interface Lesson extends LessonSummary {
   namespace: string;
+  /** Whether its files are in a folder with the name of its namespace, and not in the home directory. */
+  hasFolder: boolean;
   page: string;
   nodes: number;
   etcd: number;

@@ -1,4 +1,4 @@
-/** The files of a step. They are in the lesson's own folder, and nothing here overwrites a learner's text. */
+/** The files of a step. Nothing here overwrites a learner's text. */
 import type { LessonStep } from "../api/course-types";
 import { t } from "../lib/text";
 import { openFile } from "../workbench";
@@ -10,9 +10,18 @@ function pathOf(name: string): string {
   return folder ? `${folder}/${name}` : name;
 }
 
+const isEdited = (name: string, original: string) => (files.value.get(pathOf(name)) ?? original) !== original;
+
 /** Creates those that are missing, and shows the last one. */
 export function openFiles(step: LessonStep | undefined): void {
-  for (const [name, text] of Object.entries(step?.files ?? {})) openFile(pathOf(name), text);
+  const given = Object.entries(step?.files ?? {});
+  const kept = given.filter(([name, text]) => isEdited(name, text)).map(([name]) => name);
+  for (const [name, text] of given) openFile(pathOf(name), text);
+  if (kept.length === 0) return;
+  fileNote.value = t(
+    `Your version of ${kept.join(", ")} is kept. “Restore the original” gives you the lesson's.`,
+    `${kept.join("、")} は、すでにあった内容のままです。「編集前に戻す」を押すと、レッスンの内容になります。`,
+  );
 }
 
 function restore(path: string, original: string): void {
@@ -36,7 +45,7 @@ export function Files({ given }: { given: Record<string, string> }) {
           <button type="button" onClick={() => openFile(pathOf(name), text)}>
             {t(`Open ${name}`, `${name}を開く`)}
           </button>
-          {(files.value.get(pathOf(name)) ?? text) !== text && (
+          {isEdited(name, text) && (
             <button type="button" class="link" onClick={() => restore(pathOf(name), text)}>
               {t("Restore the original", "編集前に戻す")}
             </button>

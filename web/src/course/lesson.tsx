@@ -22,9 +22,9 @@ import { TimedSteps } from "./timed";
 const hasFiles = (step: LessonStep) => Object.keys(step.files).length > 0;
 
 function begin(lesson: Lesson, run: string): void {
-  const { name, namespace, steps, minutes, isTimed } = lesson;
+  const { name, namespace, steps, minutes, isTimed, hasFolder } = lesson;
   const attempt = isTimed ? { lesson: name, steps: steps.length, endsAt: Date.now() + minutes * 60_000 } : undefined;
-  progress.value = { run, step: 0, memory: {}, folder: steps.some(hasFiles) ? namespace : undefined, attempt };
+  progress.value = { run, step: 0, memory: {}, folder: hasFolder ? namespace : undefined, attempt };
   scoringProblem.value = null;
   showsTerminal.value = true;
   for (const step of isTimed ? steps : steps.slice(0, 1)) openFiles(step);

@@ -24,7 +24,7 @@ export interface Progress {
   memory: { value?: unknown };
   /** The memory for the next step, once this one is done. Later changes of the cluster do not undo that. */
   next?: { value?: unknown };
-  /** The folder with the lesson's files, which terminals enter. Earlier releases kept them in the home directory. */
+  /** The folder with the lesson's files, which terminals enter. Without one, they are in the home directory. */
   folder?: string;
   attempt?: Attempt;
 }

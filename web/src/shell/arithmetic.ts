@@ -19,16 +19,22 @@ interface Range {
 const EXACT: Range = {
   min: 1 - Number.MAX_SAFE_INTEGER,
   max: Number.MAX_SAFE_INTEGER - 1,
-  error: "integers of more than 53 bits are not available here",
+  error: "integers of more than 53 bits are not available here: compute in a larger unit, or reduce with % earlier",
 };
 const BITS: Range = {
   min: -(2 ** 31),
   max: 2 ** 31 - 1,
-  error: "& | ^ >> with more than 31 bits are not available here",
+  error: "& | ^ >> with more than 31 bits are not available here: write a / 2**n for a >> n, and a % 256 for a & 255",
 };
-const SHIFT: Range = { min: 0, max: 31, error: ">> by more than 31 bits is not available here" };
+const SHIFT: Range = {
+  min: 0,
+  max: 31,
+  error: ">> by more than 31 bits is not available here: write a / 2**n for a >> n",
+};
 /** Holds a value while its range is checked, so that its expression is evaluated once. */
 const SCRATCH = "_CHECKED";
+/** These always hold a number, but not the same one at each reading. */
+const CHANGING = ["RANDOM", "SECONDS"];
 /** These make sense only as text, after their variables are expanded, as in `$((1 $operator 2))`. */
 const TEXTUAL = /"Arith(SyntaxError|Concat|Dynamic\w+)"/;
 
@@ -117,8 +123,21 @@ function checkAssignment(node: Extract<Expression, { type: "ArithAssignment" }>)
 
 /** bash inserts the text of `$name`. That is the same as its value only if the text is a number. */
 function checkExpanded(name: string): Expression {
-  const isNumber = binary(variable(name), "==", { type: "ArithBracedExpansion", content: name });
-  return orFail(isNumber, variable(name), `$${name} is not a decimal number, which is not available here: omit the $`);
+  const value = variable(name);
+  if (CHANGING.includes(name)) return value;
+  const asDecimal: Expression = { type: "ArithBracedExpansion", content: name };
+  const asLiteral: Expression = { type: "ArithDynamicNumber", prefix: name, suffix: "" };
+  const isDecimalOrHex = binary(value, "==", asLiteral);
+  // The library's own value of a variable ignores a leading zero.
+  const isOctal = binary(binary(value, "==", asDecimal), "&&", binary(asLiteral, "<", asDecimal));
+  const isEmpty = binary(binary(value, "==", number(0)), "&&", binary(asDecimal, "==", number(0)));
+  const fix = `omit the $ if it holds an expression, or write 10#$${name} if it has a leading zero`;
+  return {
+    type: "ArithTernary",
+    condition: binary(isDecimalOrHex, "||", isOctal),
+    consequent: asLiteral,
+    alternate: orFail(isEmpty, number(0), `$${name} without a plain number is not available here: ${fix}`),
+  };
 }
 
 const check = (node: Expression) => within(EXACT, checkOperands(node));

@@ -218,7 +218,7 @@ export class Rewriter {
   private part(part: Part): Part | undefined {
     if (part.type === "ParameterExpansion" && part.parameter === "!") return { ...part, parameter: LAST_JOB };
     if (part.type === "ProcessSubstitution") {
-      if (part.direction !== "input") throw new Error(">(...) is not available here");
+      if (part.direction !== "input") throw new Error(">(...) is not available here: write to a file, and read that");
       return substitution(this.fork("file", [part.body.statements]));
     }
     if (part.type !== "CommandSubstitution") return undefined;

@@ -92,8 +92,8 @@ _SERVER_ACCOUNTS = {
 }
 """The ID of a program's user, and the directory that it owns."""
 DIRECTORIES = Path(__file__).with_name("directories.yaml")
-"""Those of real root file systems: Debian 12, as `mmdebstrap --variant=minbase` builds it, and Alpine 3.20."""
-_BUSYBOX_DIRECTORIES = ("home", "lib", "proc", "root", "sys", "usr/sbin", "var/spool/mail", "var/www")
+"""Those of real root file systems: Debian 12, as `mmdebstrap --variant=minbase` builds it, Alpine 3.20, and the
+official image of BusyBox 1.38."""
 _ONLY_IN_DEBIAN = re.compile(r"\b(apt|debconf|dpkg)\b")
 
 
@@ -148,11 +148,14 @@ def user_of(image: Image, files: FileSystem) -> User:
 @cache
 def _directories_of(base: str) -> dict[str, Inode]:
     """The directories of a base image, and its links to them."""
-    if base == "busybox":
-        return dict.fromkeys(_BUSYBOX_DIRECTORIES, Inode(DIRECTORY, 0o755))
     if base == "redhat":
         return {path: inode for path, inode in _directories_of("debian").items() if not _ONLY_IN_DEBIAN.search(path)}
-    inodes = {"sbin": Inode(DIRECTORY, 0o755), "usr/sbin": Inode(LINK, 0o777, target="/bin")}
+    directory = Inode(DIRECTORY, 0o755)
+    inodes = {"proc": directory, "sys": directory}  # a container runtime adds these mount points
+    if base == "busybox":
+        inodes["usr/sbin"] = directory
+    else:
+        inodes |= {"sbin": directory, "usr/sbin": Inode(LINK, 0o777, target="/bin")}
     for line in load_yaml(DIRECTORIES.read_text("utf-8"))[base]:
         match line.split():
             case [path, "->", target]:

@@ -143,3 +143,16 @@ alpine:
 - var/spool/cron 755
 - var/spool/mail -> /var/mail
 - var/tmp 1777
+busybox:
+- etc 755
+- etc/network 755
+- home 755
+- lib 755
+- lib64 -> /lib
+- root 700
+- tmp 1777
+- usr 755
+- var 755
+- var/spool 755
+- var/spool/mail 755
+- var/www 755

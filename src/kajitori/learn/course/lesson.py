@@ -29,6 +29,7 @@ _FIELDS = (
     "summary",
     "minutes",
     "timed",
+    "folder",
     "page",
     "requires",
     "setup",
@@ -91,6 +92,9 @@ class Lesson:
     """How long it takes; 0 if unknown."""
     is_timed: bool
     """Whether its steps are solved in any order and without help, and scored after `minutes`."""
+    has_folder: bool
+    """Whether its files and the terminals are in a folder of its own. Without `folder`, they are in the home
+    directory, where the paths in the lessons of earlier releases lead."""
     nodes: int
     etcd: int
     containers: bool
@@ -176,6 +180,7 @@ def _lesson(file: Path, fields: Object) -> Lesson:
         page=top.text("page", "overview", one_of=PAGES),
         minutes=top.number("minutes", 0),
         is_timed=top.flag("timed"),
+        has_folder=top.flag("folder"),
         nodes=requires.number("nodes", 1),
         etcd=requires.number("etcd", 0),
         containers=requires.flag("containers"),

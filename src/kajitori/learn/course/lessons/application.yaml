@@ -4,6 +4,7 @@ name: application
 title: {en: A JavaScript application, ja: JavaScriptアプリケーション}
 summary: {en: With its database outside the cluster, ja: データベースはクラスターの外に置く}
 minutes: 20
+folder: true
 pods:
 - {image: "notes-web:1", readyAfter: 1s, logs: "notes listens on 8080\n"}
 steps:

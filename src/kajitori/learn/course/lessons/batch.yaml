@@ -4,6 +4,7 @@ name: batch
 title: {en: Jobs and CronJobs, ja: JobとCronJob}
 summary: {en: Work that is meant to end, ja: 終わりのある処理を実行する}
 minutes: 15
+folder: true
 requires: {containers: true}
 steps:
 - title: {en: Run a task once, ja: 処理を1回だけ実行する}

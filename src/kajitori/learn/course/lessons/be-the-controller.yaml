@@ -4,6 +4,7 @@ name: be-the-controller
 title: {en: Be the controller, ja: コントローラーになってみる}
 summary: {en: "Stop it, lose a pod, and write the loop yourself", ja: コントローラーを止めて、調整ループを自分で書く}
 minutes: 20
+folder: true
 requires: {containers: true}
 setup:
 - apiVersion: apps/v1

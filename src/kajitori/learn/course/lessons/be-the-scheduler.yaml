@@ -4,6 +4,7 @@ name: be-the-scheduler
 title: {en: Be the scheduler, ja: スケジューラーになってみる}
 summary: {en: "Stop it, and bind a pod by hand", ja: スケジューラーを止めて、Podを手で割り当てる}
 minutes: 10
+folder: true
 requires: {nodes: 2, containers: true}
 steps:
 - title: {en: Stop the scheduler, ja: スケジューラーを停止する}

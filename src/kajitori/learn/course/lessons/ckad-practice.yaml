@@ -6,6 +6,7 @@ title: {en: Timed practice for the CKAD, ja: CKAD形式の模擬演習}
 summary: {en: "15 tasks against the clock, without hints", ja: 制限時間内に、ヒントなしで15問を解く}
 minutes: 90
 timed: true
+folder: true
 requires: {containers: true}
 pods:
 - {image: "billing:2", waiting: ImagePullBackOff}

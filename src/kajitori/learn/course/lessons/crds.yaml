@@ -4,6 +4,7 @@ name: crds
 title: {en: Custom resources, ja: カスタムリソース}
 summary: {en: Teach the API server a kind of your own, ja: APIサーバーに独自の種類を追加する}
 minutes: 15
+folder: true
 page: resources
 steps:
 - title: {en: Define a kind, ja: 種類を定義する}

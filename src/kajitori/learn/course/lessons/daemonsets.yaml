@@ -4,6 +4,7 @@ name: daemonsets
 title: {en: DaemonSets, ja: DaemonSet}
 summary: {en: One pod on every node, ja: すべてのノードでPodを1つずつ動かす}
 minutes: 15
+folder: true
 requires: {nodes: 2}
 steps:
 - title: {en: Run an agent on every node, ja: 全ノードでエージェントを動かす}

@@ -4,6 +4,7 @@ name: ingress
 title: {en: Ingress, ja: Ingress}
 summary: {en: Route HTTP by host and path, ja: ホスト名とパスでHTTPを振り分ける}
 minutes: 15
+folder: true
 setup:
 - apiVersion: apps/v1
   kind: Deployment

@@ -4,6 +4,7 @@ name: network-policies
 title: {en: NetworkPolicies, ja: NetworkPolicyによる通信制御}
 summary: {en: Which pods may talk to each other, ja: 必要なPod同士だけが通信できるようにする}
 minutes: 15
+folder: true
 requires: {containers: true}
 setup:
 - apiVersion: v1

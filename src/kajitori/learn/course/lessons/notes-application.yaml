@@ -4,6 +4,7 @@ name: notes-application
 title: {en: A JavaScript application, ja: JavaScriptアプリケーション}
 summary: {en: With its database inside and outside the cluster, ja: データベースをクラスターの中と外に置く}
 minutes: 25
+folder: true
 requires: {containers: true}
 setup:
 - apiVersion: v1

@@ -4,6 +4,7 @@ name: pods
 title: {en: Pods and containers, ja: Podとコンテナ}
 summary: {en: Why a pod's address changes, ja: PodのIPアドレスが変わる理由}
 minutes: 10
+folder: true
 pods:
 - {startsAfter: 1s, logs: "listening on port 8080\n"}
 steps:

@@ -4,6 +4,7 @@ name: probes
 title: {en: Health checks with probes, ja: Probeによるヘルスチェック}
 summary: {en: Running does not mean working, ja: 「動いている」と「使える」は違う}
 minutes: 15
+folder: true
 requires: {containers: true}
 setup:
 - apiVersion: v1

@@ -4,6 +4,7 @@ name: replicasets
 title: {en: ReplicaSets and self-healing, ja: ReplicaSetと自己修復}
 summary: {en: "Lose a pod, then a whole node", ja: Podやノードが失われても元に戻る}
 minutes: 15
+folder: true
 requires: {nodes: 2}
 pods:
 - {startsAfter: 2s}

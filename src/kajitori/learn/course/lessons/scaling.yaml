@@ -4,6 +4,7 @@ name: scaling
 title: {en: Scaling and autoscaling, ja: スケーリングとオートスケーリング}
 summary: {en: Follow a load that you control, ja: 負荷に合わせてPodを増減する}
 minutes: 15
+folder: true
 setup:
 - apiVersion: apps/v1
   kind: Deployment

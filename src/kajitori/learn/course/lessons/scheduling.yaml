@@ -4,6 +4,7 @@ name: scheduling
 title: {en: Scheduling, ja: スケジューリング}
 summary: {en: "Filters, scores, and your own function", ja: フィルタリング、スコアリング、自作の関数}
 minutes: 20
+folder: true
 requires: {nodes: 2}
 steps:
 - title: {en: No node fits, ja: 条件に合うノードがない}

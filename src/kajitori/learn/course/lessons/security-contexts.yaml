@@ -4,6 +4,7 @@ name: security-contexts
 title: {en: Security contexts, ja: セキュリティコンテキスト}
 summary: {en: Give a container only the privileges that it needs, ja: コンテナの権限を必要最小限にする}
 minutes: 20
+folder: true
 requires: {containers: true}
 setup:
 - {apiVersion: v1, kind: Service, metadata: {name: app}, spec: {selector: {app: app}, ports: [{port: 80, targetPort: 8080}]}}

@@ -4,6 +4,7 @@ name: sidecars
 title: {en: Init containers and sidecars, ja: Initコンテナとサイドカー}
 summary: {en: Helpers that run before and beside an application, ja: アプリケーションの前や隣で動く補助コンテナ}
 minutes: 20
+folder: true
 requires: {containers: true}
 setup:
 - {apiVersion: v1, kind: Service, metadata: {name: site}, spec: {selector: {app: site}, ports: [{port: 80}]}}

@@ -4,6 +4,7 @@ name: volumes
 title: {en: Volumes and StatefulSets, ja: ボリュームとStatefulSet}
 summary: {en: Data that outlives its pod, ja: Podが消えても残るデータ}
 minutes: 15
+folder: true
 requires: {containers: true}
 setup:
 - apiVersion: v1
