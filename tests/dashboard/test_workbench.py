@@ -86,6 +86,18 @@ def test_a_failed_command_names_a_character_that_only_looks_like_ascii(terminal)
     assert terminal.run("echo \u2013o") == "\u2013o\n"
 
 
+def test_a_japanese_page_translates_kajitoris_errors_but_not_those_of_kubectl_or_any_output(terminal, own_page):
+    own = "the option -z is not available here"
+    assert terminal.run("sh -z") == f"sh: {own}\n"
+    press(own_page, "日本語", "header.top")
+    try:
+        assert terminal.run("sh -z") == "sh: オプション-zは、ここでは使えません\n"
+        assert terminal.run(f"echo '{own}'") == f"{own}\n"
+        assert terminal.run("kubectl get pod a") == 'Error from server (NotFound): pods "a" not found\n'
+    finally:
+        press(own_page, "English", "header.top")
+
+
 def test_the_editor_and_the_terminal_share_files_which_survive_a_reload(terminal, own_page):
     terminal.run(f"echo{' word' * 1000}")
     press(own_page, "Editor", ".dock-bar")

@@ -9,6 +9,7 @@ from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.why.explanation import WhyError
 from kajitori.why.reader import Reader
 from kajitori.why.services import service_hops
+from kajitori.why.translations import add_translations
 from kajitori.why.urls import explain_url
 from tests.support.why import grant, pod
 
@@ -38,6 +39,9 @@ def ingress(name, backends, annotations=None, **spec):
 async def outline(client, url):
     chain = await explain_url(client, url, "default")
     assert chain.ok == (" reaches " in chain.text().partition("\n")[0])
+    translated = add_translations(chain.document())["hops"]
+    assert [hop["message"] for hop in translated if hop["ja"]["message"].isascii()] == []
+    assert not chain.text("ja").partition("\n")[0].isascii()
     return " ".join(
         f"{hop.kind}:{hop.reason}" + {"ok": "", "broken": "!", "unknown": "?"}[hop.state] for hop in chain.hops
     )

@@ -1,4 +1,5 @@
 /** The frame around the pages. */
+
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { about, kindOf, namespace, outage } from "./api/cluster";
@@ -20,6 +21,7 @@ import { Forwards } from "./parts/forwards";
 import { CommandLine, IconButton, Select } from "./ui/controls";
 import { Icon, type IconName } from "./ui/icon";
 import { PageHeader } from "./ui/layout";
+import { Message } from "./ui/message";
 import { Loading, ProblemNote } from "./ui/status";
 import { frontPane, showPane } from "./workbench";
 import { Dock } from "./workbench/dock";
@@ -199,7 +201,9 @@ function Outage() {
         "The page shows the last known state and keeps trying.",
         "最後に取得した状態を表示しています。自動的に再接続します。",
       )}
-      <small lang="en">{message}</small>
+      <small>
+        <Message text={message} />
+      </small>
     </p>
   );
 }

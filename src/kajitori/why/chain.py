@@ -9,7 +9,7 @@ from kajitori.kit.terminal import printable
 from kajitori.why.explanation import Cause
 from kajitori.why.masking import hide_credentials
 from kajitori.why.text import cause_lines, label_line, note_lines
-from kajitori.why.translations import translate_sentence
+from kajitori.why.translations import translate_hop, translate_sentence
 
 State = Literal["ok", "broken", "unknown"]
 DOUBTFUL = "Doubtful"
@@ -77,9 +77,10 @@ class Chain:
         return "\n".join(map(printable, self._lines(language)))
 
     def _lines(self, language: str) -> Iterator[str]:
-        yield from (f"{self.subject} {self.summary}.", "")
+        summary, causes = translate_hop(self.summary, language), [each.document() for each in self.causes]
+        yield from (f"{self.subject} {summary}." if summary == self.summary else f"{self.subject}: {summary}", "")
         for hop in self.hops:
-            yield f"  {hop.state:8}{hop.subject}: {hop.message}"
+            yield f"  {hop.state:8}{hop.subject}: {translate_hop(hop.message, language, causes)}"
             if hop.fix:
                 yield f"  {'':8}{label_line('Fix', translate_sentence(hop.fix, language), language)}"
         for cause in self.causes:

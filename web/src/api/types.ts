@@ -169,6 +169,7 @@ export interface Scan extends WithNotes {
 }
 
 export interface Explanation extends WithNotes {
+  ja: { notes: string[]; summary: string };
   kind: string;
   namespace: string;
   name: string;
@@ -192,7 +193,7 @@ export interface Chain extends WithNotes {
     reason: string;
     message: string;
     fix: string;
-    ja: FindingTexts;
+    ja: { message: string; fix: string };
   }[];
 }
 

@@ -1,3 +1,4 @@
+import { Message } from "../ui/message";
 export interface Bar {
   name: string;
   /** From 0 to 1. */
@@ -19,7 +20,11 @@ export function Bars({ bars, mark }: { bars: Bar[]; mark?: number }) {
             {mark !== undefined && <span class="line" style={{ left: `${100 * mark}%` }} />}
           </span>
           <span class="value">{value}</span>
-          {note && <small lang="en">{note}</small>}
+          {note && (
+            <small>
+              <Message text={note} />
+            </small>
+          )}
         </li>
       ))}
     </ul>

@@ -1,4 +1,5 @@
 /** The list of lessons, by chapter. */
+
 import { canWrite, kindOf } from "../api/cluster";
 import type { LessonSummary } from "../api/course-types";
 import { call } from "../api/http";
@@ -7,6 +8,7 @@ import { useAction } from "../api/use-action";
 import { groupBy } from "../lib/collections";
 import { href, navigate, param } from "../lib/router";
 import { t } from "../lib/text";
+import { translateLessonError } from "../lib/translations";
 import { Icon } from "../ui/icon";
 import { ProblemNote } from "../ui/status";
 import { completed, leaveLesson, shown } from "./progress";
@@ -35,7 +37,7 @@ export function List({ items, problems }: { items: LessonSummary[]; problems: st
   return (
     <div class="course-body">
       {problems.map((message) => (
-        <ProblemNote key={message} problem={{ code: 400, reason: "", message }} />
+        <ProblemNote key={message} problem={{ code: 400, reason: "", message: translateLessonError(message) }} />
       ))}
       {[...groupBy(items, (each) => inLanguage(each.chapter))].map(([chapter, lessons]) => (
         <section key={chapter} class="chapter">

@@ -1,4 +1,5 @@
 /** Shows the result of `kajitori why`. */
+
 import { kindNamed, resourceOf } from "../api/cluster";
 import type { Decision, Explanation, Ref } from "../api/types";
 import { type Loaded, useCall } from "../api/use-call";
@@ -6,6 +7,7 @@ import { count, several, t } from "../lib/text";
 import { forThisCluster } from "../ui/controls";
 import { HealthMark } from "../ui/health";
 import { Notes, Table } from "../ui/layout";
+import { Message } from "../ui/message";
 import { Finding, notesOf } from "./cause";
 import { ObjectLink } from "./object-link";
 
@@ -24,7 +26,7 @@ export function Explained({ found }: { found: Explanation }) {
         <HealthMark health={found.ok ? "ok" : found.state === "broken" ? "bad" : "waiting"} />
         <span class="kind">{kind}</span>
         <ObjectLink kind={kindNamed(kind)} namespace={namespace} name={name} />
-        <span lang="en">{found.summary}</span>
+        <Message text={t(found.summary, found.ja.summary)} />
         {similar > 0 && (
           <span class="badge">
             {t(`and ${count(similar)} more like it`, `ほかに同じ状態のPodが${count(similar)}個`)}

@@ -1,8 +1,10 @@
 /** The `kubectl port-forward` commands of this tab. Each runs until it is stopped or the tab is closed. */
+
 import { signal } from "@preact/signals";
 import { problemOf, runKubectl } from "../api/http";
 import { t } from "../lib/text";
 import { IconButton } from "../ui/controls";
+import { Message } from "../ui/message";
 
 /** Each takes one of the six connections that a browser opens to the dashboard. */
 export const FORWARDS_MAX = 3;
@@ -45,7 +47,7 @@ export function Forwards() {
       {forwards.value.map((each) => (
         <li key={each.abort}>
           <strong>{each.label}</strong>
-          {each.error && <span lang="en">{each.error}</span>}
+          {each.error && <Message text={each.error} />}
           {!each.error && !each.address && t("Connecting…", "接続中…")}
           {!each.error && each.address && (
             <a href={`http://${each.address}/`} target="_blank" rel="noreferrer">

@@ -6,7 +6,7 @@ import { Table } from "../ui/layout";
 
 /** How programs and notes say that something is missing. The note on a lesson's made-up image does not count. */
 export const SAYS_MISSING =
-  /not available (here|in the playground)|(?<!programs are )not simulated|ここでは.{0,60}使えません|(?<!中のプログラムは)シミュレートされていません/;
+  /available (here|in the playground)|(?<!programs are )not simulated|ここでは.{0,60}使えません|使えるのは.{0,200}だけです|(?<!中のプログラムは)シミュレートされていません/;
 
 const START = ['pipx install ".[node]"', "kajitori up --detach --wait", "kajitori kubeconfig --merge"];
 const SUBSTITUTES: [tutorial: string, kajitori: string][] = [

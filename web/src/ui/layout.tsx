@@ -1,9 +1,11 @@
 /** The building blocks of every page. */
+
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { href, segments } from "../lib/router";
 import { t } from "../lib/text";
 import { Icon, type IconName } from "./icon";
+import { Message } from "./message";
 
 interface Parent {
   children?: ComponentChildren;
@@ -146,9 +148,11 @@ export function FactList({ facts }: { facts: [name: string, value: string][] }) 
 export function Notes({ notes }: { notes: string[] }) {
   if (notes.length === 0) return null;
   return (
-    <ul class="notes" lang="en">
+    <ul class="notes">
       {[...new Set(notes)].map((note) => (
-        <li key={note}>{note}</li>
+        <li key={note}>
+          <Message text={note} />
+        </li>
       ))}
     </ul>
   );

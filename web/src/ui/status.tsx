@@ -1,10 +1,12 @@
 /** Stand-ins for data that is not there. */
+
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { isOutage, type Problem, problemOf } from "../api/http";
 import type { Loaded } from "../api/use-call";
 import { t } from "../lib/text";
 import { Empty } from "./layout";
+import { Message } from "./message";
 
 export function Loading() {
   return <p class="loading">{t("Loading…", "読み込み中…")}</p>;
@@ -30,7 +32,7 @@ export function ProblemNote({ problem }: { problem: Problem }) {
   return (
     <p class="problem" role="alert">
       <strong>{title ?? t("The request failed", "リクエストに失敗しました")}</strong>
-      <span lang="en">{problem.message}</span>
+      <Message text={problem.message} />
     </p>
   );
 }

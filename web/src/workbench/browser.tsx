@@ -1,7 +1,9 @@
 /** The browser pane, for the pages of the playground's pods. */
+
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { t } from "../lib/text";
 import { IconButton } from "../ui/controls";
+import { Message } from "../ui/message";
 import {
   address,
   allowScripts,
@@ -61,7 +63,7 @@ export default function BrowserPane() {
       {response?.fault && (
         <p class="blank" role="alert">
           <strong>{t("This page cannot be reached", "このページには接続できません")}</strong>
-          {response.reason || response.fault}
+          <Message text={response.reason || response.fault} />
         </p>
       )}
       {response && asksForScripts.value && (

@@ -1,4 +1,5 @@
 /** The editor pane. Every key saves the file. */
+
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { canWrite } from "../api/cluster";
 import { IS_PLAYGROUND } from "../lib/site";
@@ -8,6 +9,7 @@ import { ShareButton } from "../playground/sharing";
 import { Code } from "../ui/code";
 import { Dialog, IconButton } from "../ui/controls";
 import { Empty } from "../ui/layout";
+import { Message } from "../ui/message";
 import { openFile, runInTerminal } from ".";
 import { currentFile, deleteFile, fileNote, fileProblem, files, isFileName, unusedName, writeFile } from "./files";
 import { upload } from "./uploads";
@@ -78,7 +80,7 @@ export default function EditorPane() {
       </div>
       {problem && (
         <p class="problem" role="alert">
-          {problem}
+          <Message text={problem} />
         </p>
       )}
       {fileNote.value && (

@@ -1,4 +1,5 @@
 /** One terminal: its output, its prompt and its running command. It outlives the pane that shows it. */
+
 import { signal } from "@preact/signals";
 import { oneNamespace } from "../api/cluster";
 import { openTerminal } from "../api/live";
@@ -7,6 +8,7 @@ import { language } from "../lib/preferences";
 import { setParams } from "../lib/router";
 import { stored } from "../lib/storage";
 import { t } from "../lib/text";
+import { translate } from "../lib/translations";
 import { Interpreter } from "../lib/workers";
 import { commandsEnded } from ".";
 import { deleteFile, fileProblem, files, writeFile } from "./files";
@@ -217,9 +219,9 @@ export class Session {
   }
 
   private show({ stdout, stderr, note, files = {}, namespace }: Message): void {
-    if (note) this.print("stderr", note);
+    if (note) this.print("stderr", translate(note));
     if (stdout) this.print("stdout", stdout);
-    if (stderr) this.print("stderr", stderr);
+    if (stderr) this.print("stderr", translate(stderr));
     if (namespace) setParams({ namespace });
     for (const [name, text] of Object.entries(files)) {
       if (text === null) deleteFile(name);

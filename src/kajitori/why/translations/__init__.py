@@ -3,12 +3,13 @@
 `findings.LANGUAGE.json` has a message and a fix for each `check/case`. `sentences.LANGUAGE.json` has the texts that are
 composed at run time, by their English form, in which `{0}` to `{9}` stand for any text. The first match applies.
 `requests.LANGUAGE.json` has the same form, for the reasons why a simulated request fails, and so have
-`notes.LANGUAGE.json` for the notes of a result, and `gaps.LANGUAGE.json` for what the playground does not simulate.
+`hops.LANGUAGE.json` for the hops of a request, `notes.LANGUAGE.json` for the notes of a result, and
+`gaps.LANGUAGE.json` for what the playground does not simulate.
 """
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import cache
 from importlib.resources import files
 from typing import Any
@@ -30,6 +31,13 @@ def translate_reason(text: str, language: str) -> str:
     return _translate_step(text, language, "requests") or text
 
 
+def translate_hop(text: str, language: str, causes: Iterable[Object] = ()) -> str:
+    """A hop may have the message of one of its chain's `causes`."""
+    if cause := next((each for each in causes if each["message"] == text), None):
+        return translate_finding(cause, language)["message"]
+    return _translate_step(text, language, "hops") or translate_reason(text, language)
+
+
 def translate_note(text: str, language: str) -> str:
     return _translate_step(text, language, "notes") or text
 
@@ -39,7 +47,7 @@ def translate_gap(text: str, language: str) -> str:
 
 
 def translate_finding(finding: Object, language: str) -> dict[str, str]:
-    """The `message`, `fix`, `risk` and `owner` of the document of a cause or a hop.
+    """The `message`, `fix`, `risk` and `owner` of the document of a cause.
 
     `original` is the English message if it has a detail that the translation leaves out, such as a quoted error.
     """
@@ -56,10 +64,17 @@ def translate_finding(finding: Object, language: str) -> dict[str, str]:
 def add_translations(document: Object) -> Object:
     """Gives a result, and each of its causes and hops, a field for each language."""
     for language in LANGUAGES:
-        document[language] = {"notes": [translate_note(each, language) for each in document.get("notes", ())]}
-    for name in ("causes", "findings", "progressing", "hops"):
+        document[language] = {
+            "summary": translate_sentence(document.get("summary", ""), language),
+            "notes": [translate_note(each, language) for each in document.get("notes", ())],
+        }
+    for name in ("causes", "findings", "progressing"):
         for finding in document.get(name, ()):
             finding |= {language: translate_finding(finding, language) for language in LANGUAGES}
+    for hop in document.get("hops", ()):
+        for language in LANGUAGES:
+            message = translate_hop(hop["message"], language, document["causes"])
+            hop[language] = {"message": message, "fix": translate_sentence(hop["fix"], language)}
     for child in document.get("children", ()):
         add_translations(child)
     return document

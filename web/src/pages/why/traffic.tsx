@@ -9,9 +9,9 @@ import { here, navigate, param } from "../../lib/router";
 import { t } from "../../lib/text";
 import { Advice, notesOf } from "../../parts/cause";
 import { ObjectLink } from "../../parts/object-link";
-import { Reason } from "../../parts/reasons";
 import { HealthBadge } from "../../ui/health";
 import { Card, Notes } from "../../ui/layout";
+import { Message } from "../../ui/message";
 import { Await } from "../../ui/status";
 
 const AGAIN_MS = 5000;
@@ -147,7 +147,9 @@ function Hops({ result }: { result: Loaded<Chain> }) {
                   <ObjectLink kind={kindNamed(hop.kind)} namespace={hop.namespace} name={hop.name} />
                   {states[hop.state]}
                 </p>
-                <Reason reason={hop.reason} message={hop.message} />
+                <p>
+                  <Message text={t(hop.message, hop.ja.message)} />
+                </p>
                 <Advice label={t("Fix", "対処")} text={hop.fix} japanese={hop.ja.fix} />
               </li>
             ))}
