@@ -2,6 +2,7 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { call, type Problem, problemOf } from "../api/http";
+import { Rejected } from "../api/transport";
 import { language } from "../lib/preferences";
 import { now, t } from "../lib/text";
 import { completed, firstSteps, progress, recordSolved } from "./progress";
@@ -22,12 +23,11 @@ async function score(): Promise<void> {
   const results = await Promise.all(firstSteps(steps).map(check));
   if (progress.value.run !== run) return;
   if (results.some((each) => each.run !== run)) {
-    throw new Error(
-      t(
-        "The lesson's namespace was deleted: start again.",
-        "レッスンのNamespaceが削除されています。やり直してください。",
-      ),
+    const message = t(
+      "The lesson's namespace was deleted: start again.",
+      "レッスンのNamespaceが削除されています。やり直してください。",
     );
+    throw new Rejected({ code: 404, reason: "NotFound", message });
   }
   const met = results.map((each) => each.met);
   progress.value = { ...progress.value, attempt: { ...attempt, met } };

@@ -7,6 +7,7 @@ import { App } from "../app";
 import { segments } from "../lib/router";
 import { ICON } from "../lib/site";
 import { t } from "../lib/text";
+import { Message } from "../ui/message";
 import { lazy } from "../ui/status";
 import { UndoButton, WorkButton } from "../work/dialog";
 import { isFrozen, restart, startWorker, state, transport } from "./connection";
@@ -164,7 +165,7 @@ function Failed({ reason }: { reason: string }) {
     <>
       <p class="problem" role="alert">
         <strong>{t("The cluster is not running.", "クラスターが動作していません。")}</strong>
-        <span lang="en">{reason.slice(-1000)}</span>
+        <Message text={reason.slice(-1000)} />
       </p>
       <p>
         {t(
