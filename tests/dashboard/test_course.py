@@ -91,8 +91,9 @@ def test_the_slider_sets_the_load_and_a_deleted_lesson_offers_a_new_start(page, 
     page.get_by_label("Simulated load").fill("100")
     panel.until_done()
     shows(page, "250%", within=".load")
-    # An M/M/1 queue that serves 120 requests per second and gets 100.
-    shows(page, "100/s", "50 ms", within=".load .history")
+    # An M/M/1 queue that serves 120 requests per second and gets 100 needs 50 ms. The limit of 600m is a quota for
+    # each 100 ms, which shortens that to 50 - 0.4 * 50 * (1 - exp(-2)).
+    shows(page, "100/s", "33 ms", within=".load .history")
     expect(page.locator(".load polyline")).to_have_count(3)
     assert accessibility_faults(page) == []
     panel.press("Next step")
