@@ -52,8 +52,8 @@ steps:
     expression: int(services.web.metadata.annotations["kajitori.dev/simulated-load"]) >= 100
   solution: kubectl annotate service web kajitori.dev/simulated-load=100 --overwrite
   outcome:
-    en: The pod uses far more than it has requested. Near its limit, requests queue up and the latency rises. Above 120 per second, it cannot keep up.
-    ja: Podは、要求量を大きく超えるCPUを使っています。上限に近づくとリクエストが待たされ、レイテンシーが上がります。毎秒120件を超えると、処理が追いつきません。
+    en: Within half a minute, the metrics show that the pod uses far more than it has requested. Near its limit, requests queue up and the latency rises. Above 120 per second, it cannot keep up.
+    ja: 30秒ほどでメトリクスが更新され、Podが要求量を大きく超えるCPUを使っているとわかります。上限に近づくとリクエストが待たされ、レイテンシーが上がります。毎秒120件を超えると、処理が追いつきません。
 - title: {en: Scale by hand, ja: 手動でスケールする}
   explanation:
     en: "**Horizontal scaling** adds pods, instead of making one pod larger."
