@@ -36,7 +36,10 @@ class SchedulingCore(SchedulerState):
     """Takes pods from the queue, decides, and assumes or nominates them. The caller binds pods and evicts victims."""
 
     def schedule_next(self) -> list[Attempt]:
-        """Schedule the next pod of the queue. The list is empty if no pod is ready, and longer for a gang."""
+        """Schedule the next pod of the queue, and return the attempts that were made.
+
+        There is one attempt for an ordinary pod, one for each pending pod of a gang, and none if no pod is ready.
+        """
         pod = self.queue.pop()
         return self.schedule(pod) if pod else []
 
@@ -47,14 +50,20 @@ class SchedulingCore(SchedulerState):
         lap: Lap = lambda _: None,
         log: ScoreLog | None = None,
     ) -> list[Attempt]:
-        """Schedule a pod that was taken from the queue. `opinions` are the extenders' responses."""
+        """Schedule a pod that was taken from the queue, and return its attempt, or those of its whole gang.
+
+        `opinions` are the responses of the scheduler extenders. `lap` is called after each extension point, so that the
+        caller can time it. `log` collects the scores.
+        """
         key = pod_group_of(pod.document) if self.pod_groups else None
         if key and self.is_in_gang(pod):
             return self._schedule_gang(pod, key, partial(self.try_pod, lap=lap, log=log))
         attempt = self.try_pod(pod, opinions, lap, log)
         if key:
-            attempt.group_result = key, "" if attempt.node else attempt.error or UNSCHEDULABLE
-        # Without victims to choose from and without extenders, the result holds for all pods that are alike.
+            failure = "" if attempt.node else (attempt.error or UNSCHEDULABLE)
+            attempt.group_result = key, failure
+        # A rejection also applies to the waiting pods that are like this one, unless preemption or an extender
+        # had a part in it.
         holds_for_all = not attempt.searched and opinions is None and not attempt.remedy.node
         self._commit(attempt, for_all=holds_for_all)
         return [attempt]
@@ -71,7 +80,11 @@ class SchedulingCore(SchedulerState):
         return group is None or min_count(group) > 0
 
     def _schedule_gang(self, first: PodView, key: ObjectKey, try_pod: Callable[[PodView], Attempt]) -> list[Attempt]:
-        """Try all pending pods of a gang, of which `first` came from the queue. Either enough are assumed, or none."""
+        """Try all pending pods of the PodGroup `key` together, and return their attempts.
+
+        `first` is the pod that came from the queue. Either enough pods to reach the group's `minCount` are assumed, or
+        none is.
+        """
         group = self.cluster.objects(POD_GROUP).get(key)
         members = self.cluster.tracker(PodGroups).members[key]
         if group is None:
@@ -82,15 +95,16 @@ class SchedulingCore(SchedulerState):
         if len(schedulers := sorted({pod.scheduler for pod in pods})) > 1:
             error = f"all pods of a pod group must have the same spec.schedulerName, got: {', '.join(schedulers)}"
             return [self.fail(pod, error) for pod in pods]
-        needed = min_count(group) - (len(members) - len(pending))
-        attempts, why = try_gang(pods, needed, try_pod, self.placements, self.cluster)
-        attempts[0].group_result = key, why
+        already_placed = len(members) - len(pending)
+        needed = min_count(group) - already_placed
+        attempts, failure = try_gang(pods, needed, try_pod, self.placements, self.cluster)
+        attempts[0].group_result = key, failure
         for attempt in attempts:
             self._commit(attempt)
         return attempts
 
     def fail(self, pod: PodView, error: str) -> Attempt:
-        """End the attempt for a pod that was taken from the queue with an error."""
+        """Record an error for a pod that was taken from the queue, and retry the pod after its backoff."""
         attempt = self._begin(pod)
         attempt.error = error
         self._commit(attempt)
@@ -112,7 +126,11 @@ class SchedulingCore(SchedulerState):
         return assumed
 
     def permitted(self) -> list[Attempt]:
-        """The waiting attempts that no Permit plugin concerns any more. For callers without an event loop."""
+        """Return the attempts that were waiting at the Permit extension point, and may now be bound.
+
+        An attempt may be bound when `concerns` is false for all its Permit plugins, which means that none has a reason
+        to delay it. Callers without an event loop poll this, because they cannot await the plugins.
+        """
         return [
             attempt
             for attempt in self.placements.in_flight.values()
@@ -130,7 +148,11 @@ class SchedulingCore(SchedulerState):
         lap: Lap = lambda _: None,
         log: ScoreLog | None = None,
     ) -> Attempt:
-        """Decide, and assume the pod if it fits. The queue and the nominations stay as they are."""
+        """Choose a node for the pod and assume the pod there; if no node fits, look for pods to preempt.
+
+        The queue and the nominations stay as they are, until `_commit` applies the attempt. The arguments are those of
+        `schedule`.
+        """
         attempt, cluster = self._begin(pod), self.cluster
         profile = attempt.profile
         rng = profile.tie_break.generator(pod)
@@ -156,7 +178,7 @@ class SchedulingCore(SchedulerState):
     def _commit(self, attempt: Attempt, *, for_all: bool = False) -> None:
         """Apply the attempt's result to the queue and the nominations, and record it.
 
-        With `for_all`, a rejection also sends back the waiting pods that are alike.
+        With `for_all`, a rejection also counts for the pods that wait for the same events, so they are not tried.
         """
         pod, decision = attempt.pod, attempt.decision
         nominated = attempt.remedy.node  # None keeps the pod's nomination, and "" ends it
@@ -176,7 +198,7 @@ class SchedulingCore(SchedulerState):
             self.records.add(self.record_of(attempt))
 
     def record_of(self, attempt: Attempt) -> DecisionRecord:
-        """What `kajitori why` and the decision log show of an attempt."""
+        """Return the record of an attempt that `kajitori why` and the decision log show."""
         pod, decision, remedy = attempt.pod, attempt.decision, attempt.remedy
         result: Result = "error" if attempt.error else "scheduled" if decision.node else "unschedulable"
         return DecisionRecord(

@@ -90,7 +90,7 @@ class _QueuedPod:
 
 
 class SchedulingQueue:
-    """Holds each pod once, so it is bounded by the number of pods."""
+    """The pods that wait for a node. It holds each pod once, so it is bounded by the number of pods."""
 
     def __init__(
         self,
@@ -174,7 +174,7 @@ class SchedulingQueue:
         }
 
     def waiting(self) -> list[PodView]:
-        """All pods of `pending`, without those in flight."""
+        """Return the pods that are active, in backoff, unschedulable or gated: all but those being scheduled."""
         uids = self._is_ready | self._unschedulable | self._timers.keys()
         return [self._known[uid].pod for uid in uids]
 
@@ -185,14 +185,14 @@ class SchedulingQueue:
 
     def rejecting(self) -> Counter[tuple[str, str]]:
         """The number of unschedulable pods by rejecting plugin and by the name of the pods' scheduler."""
-        found: Counter[tuple[str, str]] = Counter()
+        counts: Counter[tuple[str, str]] = Counter()
         for uid in self._unschedulable:
             waiting = self._known[uid]
-            found.update((plugin.name, waiting.pod.scheduler) for plugin in waiting.rejected_by)
-        return found
+            counts.update((plugin.name, waiting.pod.scheduler) for plugin in waiting.rejected_by)
+        return counts
 
     def put(self, pod: PodView) -> None:
-        """Add a pod without a node, or take its changed specification."""
+        """Add a pod that has no node, or update a known one. A changed spec retries an unschedulable pod."""
         waiting = self._known.get(pod.uid)
         if waiting is None:
             self._known[pod.uid] = _QueuedPod(pod, self._next_order(pod), self._clock.monotonic())
@@ -204,20 +204,23 @@ class SchedulingQueue:
             spec_changed = spec_changed or waiting.pod.labels != pod.labels
         waiting.pod = pod
         if spec_changed:
-            self._detach_from_wakeup(pod.uid)
+            self._release_successor(pod.uid)
             if pod.uid in self._unschedulable:
                 self._retry(pod.uid, "UnscheduledPodUpdate")
 
     def remove(self, uid: str) -> None:
         """Drop a pod that has a node or is gone."""
         self._dequeue(uid)
-        self._detach_from_wakeup(uid)
+        self._release_successor(uid)
         self._known.pop(uid, None)
         if alarm := self._alarms.pop(uid, None):
             alarm.cancel()
 
     def something_changed(self, event: Event | Change, but: Container[Hashable] = ()) -> None:
-        """Requeue the pods that wait for such a change, except those in `but`, which `separate_from_group` has seen."""
+        """Requeue the unschedulable pods that this change in the cluster may help.
+
+        `but` has the uids of pods to leave waiting. The caller must have passed them to `separate_from_group`.
+        """
         event = Event(event) if isinstance(event, Change) else event
         if event.change not in self._missed:  # a union of flags is slow
             self._missed |= event.change
@@ -238,14 +241,14 @@ class SchedulingQueue:
                 self._make_ready(uid, event)
 
     def _may_help(self, event: Event, group: WaitingGroup) -> bool:
-        """Whether an event may help the pods of a group. They are alike, so the newest stands for all."""
+        """Whether an event may help the pods of a group. The same events help all of them, so only one is checked."""
         waiting = self._known[next(reversed(group.members))]
         if not waiting.wakes_on & event.change:
             return False
         return waiting.gated or self._helps(waiting.pod, waiting.rejected_by, event)
 
     def _release(self, key: Hashable) -> None:
-        """Requeue the next pod of a woken group, unless one is on its way already."""
+        """Requeue the next pod of a woken group, unless the pod that it released before has not been tried yet."""
         while key not in self._released and key in self._groups:
             group = self._groups[key]
             uid = group.release()
@@ -259,8 +262,8 @@ class SchedulingQueue:
                 self._released[key] = uid
 
     def separate_from_group(self, uid: str) -> None:
-        """Take a pod out of its group: from now on `helps` is asked about this pod itself."""
-        self._detach_from_wakeup(uid)
+        """Put an unschedulable pod into a group of its own, so that each event is checked against this very pod."""
+        self._release_successor(uid)
         if uid in self._unschedulable:
             self._ungroup(uid)
             self._group(uid, uid)
@@ -272,7 +275,7 @@ class SchedulingQueue:
         return pod
 
     async def changed(self) -> None:
-        """After `pop` returned None: wait until a pod may be ready."""
+        """Wait until a pod may be ready. Call it after `pop` has returned None."""
         self._wakeup.clear()
         await self._wakeup.wait()
 
@@ -282,18 +285,21 @@ class SchedulingQueue:
         if not uid:
             return None
         self._dequeue(uid)
-        self._detach_from_wakeup(uid)
+        self._release_successor(uid)
         self._deciding, self._missed = uid, _NOTHING
         return self._known[uid].pod
 
     def take(self, uid: str) -> PodView | None:
-        """Take a pod out of turn, whatever it waits for; None if it is not queued or a gate holds it back."""
+        """Take a specific pod from the queue, whatever its state and position.
+
+        Returns None if it is unknown or gated.
+        """
         waiting = self._known.get(uid)
         if waiting is None or self._gate(waiting.pod) is not None:
             return None
         waiting.gated = False
         self._dequeue(uid)
-        self._detach_from_wakeup(uid)
+        self._release_successor(uid)
         return waiting.pod
 
     def activate(self, uid: str, event: str) -> None:
@@ -311,6 +317,7 @@ class SchedulingQueue:
             self._alarms[pod.uid] = self._clock.call_later(max(delay_s, RETRY_MIN_S), partial(self._alarm, pod.uid))
 
     def _alarm(self, uid: str) -> None:
+        """Make a pod active when the delay of `retry_after` has passed, if it is still unschedulable."""
         del self._alarms[uid]
         if uid in self._unschedulable:
             self._make_ready(uid, "ForceActivate")
@@ -320,7 +327,10 @@ class SchedulingQueue:
         return self._next_active() or self._next_from_backoff()
 
     def _next_active(self) -> str:
-        """The first active pod of the tenant with the smallest share."""
+        """Pop the uid of the first active pod of the tenant with the smallest share; "" if no pod is active.
+
+        The QueueSort plugin defines the tenants and their shares of the cluster. By default there is only one tenant.
+        """
         for tenant, heap in list(self._ready.items()):
             while heap and heap[0].uid not in self._is_ready:
                 heapq.heappop(heap)
@@ -335,6 +345,7 @@ class SchedulingQueue:
         return heapq.heappop(self._ready[tenant]).uid
 
     def _next_from_backoff(self) -> str:
+        """End the backoff that would end first, and return that pod's uid; "" if no pod may leave its backoff early."""
         while self._backing_off:
             uid = heapq.heappop(self._backing_off).uid
             if uid in self._is_backing_off:
@@ -351,21 +362,22 @@ class SchedulingQueue:
         A change that frees capacity for one pod wakes all that wait for the same. With `for_all`, the first pod that
         finds the capacity taken sends the others of its group back to wait.
         """
-        before = self._known[pod.uid].order if pod.uid in self._known else None
+        previous_order = self._known[pod.uid].order if pod.uid in self._known else None
         waiting = self._failed(pod, error=False)
-        if waiting is None or before is None:
+        if waiting is None or previous_order is None:
             return
         waiting.wakes_on, waiting.rejected_by = wakes_on, rejected_by
         key = self._key_of(waiting)
         # A change during the attempt found the pod in flight. Without a retry, that wakeup would be lost.
         missed = pod.uid == self._deciding and bool(self._missed & wakes_on)
-        if for_all and not missed and (following := self._released.pop(key, None)):
-            # The others count as tried too, so the pod keeps its place among them.
-            waiting.order = before
+        if for_all and not missed and (next_uid := self._released.pop(key, None)):
+            # The group has already released its next pod, which would fail too: put it back. All pods of the group
+            # count as tried, so this one keeps its position among them.
+            waiting.order = previous_order
             if group := self._groups.get(key):
                 group.sleep()
-            self._dequeue(following)
-            self._mark_unschedulable(following, key)
+            self._dequeue(next_uid)
+            self._mark_unschedulable(next_uid, key)
         self._mark_unschedulable(pod.uid, key)
         self.incoming["unschedulable", "ScheduleAttemptFailure"] += 1
         if missed:
@@ -380,7 +392,7 @@ class SchedulingQueue:
         """Count a failed attempt, and start the backoff. Returns the pod's entry; None if it was removed meanwhile."""
         waiting = self._known.get(pod.uid)
         if waiting is not None:
-            self._detach_from_wakeup(pod.uid)
+            self._release_successor(pod.uid)
             waiting.attempts += 1
             waiting.errors = waiting.errors + 1 if error else 0
             # Without any backoff, a pod whose attempt always ends in an error would be retried without a pause.
@@ -395,16 +407,19 @@ class SchedulingQueue:
         self._sequence += 1
         return self._rank(pod), self._clock.monotonic(), self._sequence
 
-    def _detach_from_wakeup(self, uid: str) -> None:
-        """Release the next pod of a woken group, if this one was the last that it released. Call it when the pod is
-        tried, changed or removed, or the others would wait for the next event."""
+    def _release_successor(self, uid: str) -> None:
+        """Let a woken group release its next pod, if `uid` is the pod that it released last.
+
+        A group releases one pod at a time. Call this whenever a pod is tried, changed or removed; otherwise the rest of
+        its group would wait until the next event.
+        """
         waiting = self._known.get(uid)
         if waiting and self._released.get(waiting.group) == uid:
             del self._released[waiting.group]
             self._release(waiting.group)
 
     def _dequeue(self, uid: str) -> None:
-        """Remove the pod from its state; it stays known."""
+        """Take the pod out of the active, backoff and unschedulable states, and cancel its timer. It stays known."""
         self._is_ready.discard(uid)
         self._is_backing_off.discard(uid)
         if uid in self._unschedulable:
@@ -427,7 +442,10 @@ class SchedulingQueue:
             del self._groups[key]
 
     def _key_of(self, waiting: _QueuedPod) -> Hashable:
-        """The key of the group in which an unschedulable pod waits. A pod that is like no other has its uid."""
+        """Return the key of the group in which an unschedulable pod waits.
+
+        Pods that the same events help share a key. Any other pod waits alone, and the key is its uid.
+        """
         alike = self._alike(waiting.pod, waiting.rejected_by)
         return waiting.pod.uid if alike is None else (waiting.wakes_on, self._tenant(waiting.pod), alike)
 
@@ -468,11 +486,11 @@ class SchedulingQueue:
         """Make the pod active, unless its gate holds it back. `event` is the cause, for the metrics."""
         self._dequeue(uid)
         waiting = self._known[uid]
-        held = self._gate(waiting.pod)
-        waiting.gated = held is not None
-        if held is not None:
-            waiting.wakes_on = held
-            self._detach_from_wakeup(uid)
+        gate_wakes_on = self._gate(waiting.pod)
+        waiting.gated = gate_wakes_on is not None
+        if gate_wakes_on is not None:
+            waiting.wakes_on = gate_wakes_on
+            self._release_successor(uid)
             self._mark_unschedulable(uid, uid)
             self.incoming["gated", event] += 1
             return

@@ -13,7 +13,7 @@ logger = logging.getLogger("kajitori.scheduler")
 
 
 class QueueHints:
-    """`profiles` maps scheduler names to profiles."""
+    """The callbacks through which the queue consults the plugins. `profiles` maps scheduler names to profiles."""
 
     def __init__(self, profiles: Mapping[str, Profile], cluster: Cluster) -> None:
         self._profiles = profiles
@@ -22,18 +22,21 @@ class QueueHints:
         self.has_own_order = self._sort is not None and type(self._sort) is not PrioritySort
 
     def rank(self, pod: PodView) -> float:
+        """Return the pod's sort key in the queue, lowest first. If the QueueSort plugin fails, the priority decides."""
         for plugin in self._profiles[pod.scheduler].of(QueueSort):
             with errors_logged(plugin, pod):
                 return _ordered(plugin.rank(pod))
         return -pod.priority
 
     def tenant(self, pod: PodView) -> Hashable:
+        """Return the pod's tenant according to the QueueSort plugin; None if that has no tenants or fails."""
         if self._sort and type(self._sort).tenant is not QueueSort.tenant:
             with errors_logged(self._sort, pod):
                 return _hashable(self._sort.tenant(pod))
         return None
 
     def share(self, tenant: Hashable) -> float:
+        """Return the tenant's share according to the QueueSort plugin. The tenant with the smallest is served first."""
         if self._sort:
             try:
                 return float(self._sort.share(tenant, self._cluster))
@@ -42,7 +45,7 @@ class QueueHints:
         return 0.0
 
     def gate(self, pod: PodView) -> Change | None:
-        """The changes that may release a pod that a plugin holds back; None when no plugin does."""
+        """Return None if the pod may be tried. If a PreEnqueue plugin holds it back, return the changes to wait for."""
         for plugin in self._profiles[pod.scheduler].of(PreEnqueue):
             with errors_logged(plugin, pod):
                 if plugin.holds_back(pod, self._cluster):
@@ -50,6 +53,7 @@ class QueueHints:
         return None
 
     def helps(self, pod: PodView, rejected_by: tuple[Filter, ...], event: Event) -> bool:
+        """Whether the event may make a pod schedulable that the plugins in `rejected_by` have rejected."""
         nomination = self._cluster.nominated.of(pod.uid)
         if nomination and event.node == nomination.node:
             # Either the reserved capacity is free now, or the nomination must stop keeping other pods away.
@@ -58,10 +62,13 @@ class QueueHints:
         return not concerned or any(self._is_helped(pod, plugin, event) for plugin in concerned)
 
     def _is_evicting(self, nomination: Nomination) -> bool:
-        """Half-way through its evictions a pod is not tried: it could choose further victims on another node."""
+        """Whether a preemption is still under way: one of its victims is on the node and not yet being deleted.
+
+        Until then the preempting pod is not retried, because it could choose further victims on another node.
+        """
         nodes = self._cluster.nodes
-        there = (nodes.pod(uid) for uid in nomination.victims if nodes.node_of_pod(uid) == nomination.node)
-        return any(victim and not victim.deleting for victim in there)
+        victims = (nodes.pod(uid) for uid in nomination.victims if nodes.node_of_pod(uid) == nomination.node)
+        return any(victim and not victim.deleting for victim in victims)
 
     def _is_helped(self, pod: PodView, plugin: Filter, event: Event) -> bool:
         with errors_logged(plugin, pod):
@@ -84,13 +91,13 @@ class QueueHints:
 
 
 def _ordered(rank: float) -> float:
-    """Raises TypeError for a value that cannot be sorted, such as None or NaN."""
+    """Return the rank unchanged. Raises TypeError if it cannot be sorted, as with None or NaN."""
     if rank is None or not rank <= rank:
         raise TypeError(f"rank() returned {rank!r}: return a number")
     return rank
 
 
 def _hashable(value: Hashable) -> Hashable:
-    """Raises TypeError: an unhashable value is the plugin's fault and must not reach the queue."""
+    """Return a plugin's value unchanged. Raises TypeError if it is unhashable, so that it cannot break the queue."""
     hash(value)
     return value

@@ -18,7 +18,10 @@ class Turn(NamedTuple):
 
 
 class WaitingGroup:
-    """The heaps keep the entries of pods that have left `members`, and skip them when they come up."""
+    """Unschedulable pods that wait for the same events, in the order of the queue.
+
+    To remove a pod, delete it from `members`. Its entry stays in the heaps, and is skipped when it reaches the top.
+    """
 
     def __init__(self) -> None:
         self.members: dict[str, Order] = {}
@@ -51,7 +54,7 @@ class WaitingGroup:
             heapq.heappush(self._heap, self._late.pop())
 
     def release(self) -> str:
-        """The UID of the first pod that the last event may help; empty if there is none."""
+        """Return the uid of the next pod to retry since the group was woken; "" if all have been returned."""
         while self._awake and self._heap:
             turn = heapq.heappop(self._heap)
             if self._is_current(turn):
@@ -60,4 +63,5 @@ class WaitingGroup:
         return ""
 
     def _is_current(self, turn: Turn) -> bool:
+        """Whether a heap entry is still valid: its pod is a member, and has not been added again with another order."""
         return self.members.get(turn.uid) == turn.order
