@@ -8,10 +8,11 @@ from typing import Any
 async def in_growing_batches(
     count: int, act: Callable[[int], Awaitable[Any]], size_max: int = 256
 ) -> tuple[int, Exception | None]:
-    """Act on 0..count-1 in batches of 1, 2, 4 ... `size_max`; a batch with a failure is the last.
+    """Call `act(0)` to `act(count - 1)` in concurrent batches of 1, 2, 4 ...
 
-    So a quota that rejects everything is asked once, not `count` times. Returns the number of successes and the first
-    error.
+    up to `size_max` calls. This is upstream's slow start. It stops after the first batch with a failure, so a quota
+    that rejects everything gets one request, not `count`. Returns the number of successful calls, and the first error
+    or None.
     """
     done, size = 0, 1
     while done < count:
@@ -32,7 +33,10 @@ async def all_at_once(acts: Sequence[Awaitable[Any]]) -> Exception | None:
 
 
 async def _outcomes(acts: Sequence[Awaitable[Any]]) -> list[Any]:
-    """Await all at once, and return the result or the error of each. A single one, the usual case, gets no task."""
+    """Await all concurrently, and return the result or the error of each.
+
+    A single awaitable, which is the usual case, is awaited directly, to save the cost of a task.
+    """
     if len(acts) > 1:
         return await asyncio.gather(*acts, return_exceptions=True)
     try:

@@ -35,7 +35,10 @@ def is_token(secret: Object) -> bool:
 
 
 def expires_at_s(secret: Object) -> float | None:
-    """Epoch seconds; None for never. An unreadable time counts as past: nobody meant the token to be valid for ever."""
+    """Return when the token expires, in epoch seconds; None if it never does.
+
+    A malformed time counts as expired, because its author did not mean the token to be valid for ever.
+    """
     text = field_of(secret, "expiration")
     try:
         return parse_timestamp(text) if text else None
@@ -56,15 +59,15 @@ def signature(content: str, token_id: str, token_secret: str) -> str:
 
 def signatures(content: str, secrets: Iterable[Object], now_s: float) -> dict[str, str]:
     """The signatures for the ConfigMap, one for each valid token that may sign."""
-    found = {}
+    by_key = {}
     for secret in secrets:
         token_id, token_secret = field_of(secret, "token-id"), field_of(secret, "token-secret")
         expires_s = expires_at_s(secret)
-        holds = expires_s is None or expires_s > now_s
+        is_valid = expires_s is None or expires_s > now_s
         may_sign = field_of(secret, "usage-bootstrap-signing") == "true"
-        if holds and may_sign and token_id and token_secret and name_of(secret) == f"{PREFIX}{token_id}":
-            found[f"{SIGNATURE}{token_id}"] = signature(content, token_id, token_secret)
-    return found
+        if is_valid and may_sign and token_id and token_secret and name_of(secret) == f"{PREFIX}{token_id}":
+            by_key[f"{SIGNATURE}{token_id}"] = signature(content, token_id, token_secret)
+    return by_key
 
 
 class BootstrapTokenCleaner(Controller):
@@ -110,9 +113,9 @@ class BootstrapSigner(Controller):
             return None
         now_s = self.clock.now()
         tokens = [secret for secret in self.secrets.list(NAMESPACE) if is_token(secret)]
-        plain = {name: value for name, value in data.items() if not name.startswith(SIGNATURE)}
-        wanted = plain | signatures(data[SIGNED], tokens, now_s)
+        unsigned = {name: value for name, value in data.items() if not name.startswith(SIGNATURE)}
+        wanted = unsigned | signatures(data[SIGNED], tokens, now_s)
         if wanted != data:
             await self.writes.update(CONFIG_MAP, {**info, "data": wanted})
-        ends = [end for end in map(expires_at_s, tokens) if end is not None and end > now_s]
-        return min(ends) - now_s if ends else None
+        expiries_s = [expiry_s for expiry_s in map(expires_at_s, tokens) if expiry_s is not None and expiry_s > now_s]
+        return min(expiries_s) - now_s if expiries_s else None

@@ -99,7 +99,10 @@ _GATES: dict[Factory, str] = {
 
 
 def chosen(choice: Choice, *, pod_groups: bool = False) -> tuple[Factory, ...]:
-    """The controllers to run. Discovery is always among them, because all others need the list of kinds."""
+    """Return the controllers that `--controllers` and the feature gates enable.
+
+    The discovery controller always runs, because others need its list of the served kinds.
+    """
     pod_groups = pod_groups or enabled("GenericWorkload")
     wanted = (loop for name, loops in LOOPS.items() if choice.runs(name) for loop in loops)
     wanted = (loop for loop in wanted if loop not in _GATES or enabled(_GATES[loop]))

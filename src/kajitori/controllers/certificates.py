@@ -17,7 +17,7 @@ POD_REQUEST_S = 15 * 60.0
 
 
 def forgotten_at_s(request: Object) -> float:
-    """When the request is to be deleted, in epoch seconds."""
+    """Return when a CertificateSigningRequest is to be deleted, in epoch seconds; infinity for never."""
     status, spec = status_of(request), request["spec"]
     conditions = {c["type"]: c.get("lastUpdateTime") for c in status.get("conditions") or ()}
     if not conditions:
@@ -25,9 +25,9 @@ def forgotten_at_s(request: Object) -> float:
     due_s = math.inf
     for kind, since in conditions.items():
         if since and kind in ("Approved", "Denied", "Failed"):
-            is_open = kind == "Approved" and not status.get("certificate")
-            useful_s = min(DECIDED_S, spec.get("expirationSeconds") or math.inf)
-            due_s = min(due_s, parse_timestamp(since) + (UNDECIDED_S if is_open else useful_s))
+            awaits_signer = kind == "Approved" and not status.get("certificate")
+            retention_s = min(DECIDED_S, spec.get("expirationSeconds") or math.inf)
+            due_s = min(due_s, parse_timestamp(since) + (UNDECIDED_S if awaits_signer else retention_s))
     return due_s
 
 

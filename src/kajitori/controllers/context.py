@@ -17,8 +17,10 @@ BY_CONTROLLER = "controller uid"
 
 
 class Context:
-    """The tools of a controller: the `client`, the `clock`, the random generator `rng`, and informers. Shared by all
-    controllers of a process, so that each kind is listed, watched and indexed only once."""
+    """The things that a controller works with: the `client`, the `clock`, the random generator `rng`, and informers.
+
+    All controllers of a process share one context, so that each kind is listed, watched and indexed only once.
+    """
 
     def __init__(
         self,
@@ -34,8 +36,8 @@ class Context:
         self.cache = cache
         self.rng = rng or random.Random()
         self.asked: set[Informer] = set()
-        """Caches that were requested since this set was last cleared: a controller starts when its own caches are
-        full."""
+        """The informers requested since this set was last cleared. The manager clears it before it creates each
+        controller, and so learns which informers must have synced before that controller starts."""
         self.writes = Writes(client, cache, clock)
         cache.on_drop += [self.asked.discard, self.writes.forget]
         self.metrics = Metrics()
@@ -71,5 +73,5 @@ def _controller_uids(obj: Object) -> list[str]:
 
 
 def orphans_of(namespace: str) -> str:
-    """The value in the index by controller under which a namespace's objects without a controller are found."""
+    """Return the value under which the index BY_CONTROLLER lists a namespace's objects that have no controller."""
     return f"orphans of {namespace}"

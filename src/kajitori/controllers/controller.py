@@ -25,8 +25,11 @@ Keys = Callable[[Object], Iterable[ObjectKey]]
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A watched kind, and the keys to reconcile for each of its objects. `changed(new, old)` can filter out irrelevant
-    updates. `only` is a trait without which an object has no keys; it saves the calls for all others."""
+    """A watched kind, and the keys to reconcile for each of its objects.
+
+    If `changed(new, old)` returns False, that update is ignored. `only` is a pair of a function and a value, such as
+    `(has_claims, True)`: objects for which the function returns another value are skipped, without a call of `keys`.
+    """
 
     resource: Resource
     """The watched kind."""
@@ -51,7 +54,7 @@ def has_claims(pod: Object) -> bool:
 
 
 def controlled_by(kind: str) -> Trait:
-    """The trait of objects whose controller is of this kind."""
+    """Return a filter, for the argument `only`, that passes the objects whose controller is of this kind."""
     return (_controller_kind, kind)
 
 
@@ -130,11 +133,11 @@ class Loop(Generic[K]):
 
     async def run(self) -> None:
         """Work until cancelled. If this fails, `run.ControllerManager` starts it again."""
-        many = self.context.settings.workers.get(self.name, self.workers)
+        worker_count = self.context.settings.workers.get(self.name, self.workers)
         workers: list[asyncio.Future[None]] = []
         try:
             await self.queue.wait()  # most controllers of a small cluster never have work
-            workers += [asyncio.ensure_future(self._work()) for _ in range(many)]
+            workers += [asyncio.ensure_future(self._work()) for _ in range(worker_count)]
             await asyncio.gather(*workers)
         finally:
             for worker in workers:
@@ -209,7 +212,7 @@ class Controller(Loop[ObjectKey]):
             # even change the label and complete a deletion.
             for key in keys(obj) if old is None else dict.fromkeys([*keys(obj), *keys(old)]):
                 if kind is WatchEventType.DELETED and key == key_of(obj):
-                    self.queue.cancel_delayed(key)  # that of a CronJob may be a year away
+                    self.queue.cancel_delayed(key)  # or a CronJob's timer could stay for a year
                 self.queue.add(key)
 
         return handle

@@ -31,7 +31,11 @@ _REASON = "DeviceTaintManagerEviction"
 
 
 def eviction_time_s(tolerations: Iterable[Object], taint: Object, seen_s: float) -> float | None:
-    """None if the taint is tolerated forever. `seen_s` stands in for a missing `timeAdded`."""
+    """Return when a device's taint evicts a pod, in epoch seconds; None if it is tolerated forever.
+
+    `tolerationSeconds` count from the taint's `timeAdded`. If it has none, they count from `seen_s`, when the
+    controller first saw the taint.
+    """
     matching = [each for each in tolerations if each.get("effect") == "NoExecute" and tolerates((each,), taint)]
     if any(each.get("tolerationSeconds") is None for each in matching):
         return None
@@ -83,6 +87,7 @@ class DeviceTaintEvictionController(Controller):
         return [key_of(pod)] if node_name(pod) and claims_of(pod) else []
 
     def _pods_of_claim(self, claim: Object) -> list[ObjectKey]:
+        """Return the claim's pods, or none if no taint can affect them and no eviction is pending."""
         is_tainted = any(self.slices.by_index(BY_TAINTED_POOL, pool) for pool in _pools_of_claim(claim))
         return _consumers(claim) if is_tainted or self._seen_s or self._evicting_rules() else []
 
@@ -97,13 +102,14 @@ class DeviceTaintEvictionController(Controller):
         if pod is None or not _is_running(pod):
             self._seen_s.pop(key, None)
             return None
-        seen_s, results = self._seen_s.get(key, now_s), self._devices_of(pod)
-        times_s = [_due_s(result, taint, seen_s) for result in results for taint in self._taints_of(result)]
-        by_rule = [(rule, _rule_due_s(rule, results, seen_s)) for rule in self._evicting_rules()]
-        rules = [rule for rule, due_s in by_rule if due_s is not None]
+        seen_s, devices = self._seen_s.get(key, now_s), self._devices_of(pod)
+        # The pod is evicted at the earliest time that a taint demands, be it from a slice or from a rule.
+        due_by_slice_s = [_due_s(device, taint, seen_s) for device in devices for taint in self._taints_of(device)]
+        due_by_rule = [(rule, _rule_due_s(rule, devices, seen_s)) for rule in self._evicting_rules()]
+        rules = [rule for rule, due_s in due_by_rule if due_s is not None]
         for rule in rules:
             self.queue.add_after(key_of(rule), STATUS_PERIOD_S)
-        due_s = _earliest([*times_s, *(due_s for _, due_s in by_rule)])
+        due_s = _earliest([*due_by_slice_s, *(due_s for _, due_s in due_by_rule)])
         if due_s is None:
             if self._seen_s.pop(key, None) is not None:
                 self.events.event(pod, "Normal", _REASON, "Cancelling deletion")
@@ -127,15 +133,15 @@ class DeviceTaintEvictionController(Controller):
         if (rule := self.context.get(resource, key)) is None:
             self._evicted.pop(key, None)
             return None
-        known, now_s = dict(condition_of(rule, CONDITION) or {}), self.clock.now()
-        since = known.pop("lastTransitionTime", None)
-        if since and known.get("observedGeneration") == rule["metadata"]["generation"]:
+        stored, now_s = dict(condition_of(rule, CONDITION) or {}), self.clock.now()
+        since = stored.pop("lastTransitionTime", None)
+        if since and stored.get("observedGeneration") == rule["metadata"]["generation"]:
             if rule["spec"]["taint"]["effect"] == "None":
-                return None
+                return None  # the condition of such a dry run is written once for each generation
             if 0 < (left_s := parse_timestamp(since) + STATUS_PERIOD_S - now_s) <= STATUS_PERIOD_S:
                 return left_s
         condition = eviction_condition(rule, self._impact(rule))
-        if condition != known:
+        if condition != stored:
             others = [each for each in status_of(rule).get("conditions") or () if each["type"] != CONDITION]
             conditions = [*others, {**condition, "lastTransitionTime": timestamp(now_s)}]
             await self.writes.update_status(resource, rule, {"conditions": conditions})
@@ -155,15 +161,20 @@ class DeviceTaintEvictionController(Controller):
         return Impact(pending, self._evicted.get(key_of(rule), Counter())[uid_of(rule)], published, allocated)
 
     def _devices_of(self, pod: Object) -> list[Object]:
+        """Return the allocation result of each device in the claims that are reserved for the pod."""
         claims = (each for each in map(self.claims.get, claims_of(pod)) if each and is_reserved_for(each, uid_of(pod)))
         return [result for claim in claims for result in allocated_devices(allocation_of(claim))]
 
     def _is_newest(self, resource_slice: Object) -> bool:
-        """Only the newest generation of a pool counts."""
+        """Whether the ResourceSlice belongs to the newest generation of its pool. Older slices are outdated."""
         of_pool = self.slices.by_index(BY_POOL, _pool_of_slice(resource_slice))
         return _generation(resource_slice) == max(map(_generation, of_pool))
 
     def _taints_of(self, result: Object) -> Iterator[Object]:
+        """Yield the NoExecute taints that ResourceSlices put on an allocated device.
+
+        `result` is its allocation result.
+        """
         tainted = self.slices.by_index(BY_TAINTED_POOL, f"{result['driver']}/{result['pool']}")
         for each in filter(self._is_newest, tainted):
             yield from (taint for device, taint in _taints(each) if device == result["device"])
@@ -186,6 +197,7 @@ def _due_s(result: Object, taint: Object, seen_s: float) -> float | None:
 
 
 def _rule_due_s(rule: Object, results: Iterable[Object], seen_s: float) -> float | None:
+    """Return when a DeviceTaintRule evicts a pod with these allocated devices; None if it never does."""
     return _earliest(_due_s(result, rule["spec"]["taint"], seen_s) for result in _selected(rule, results))
 
 
@@ -194,6 +206,7 @@ def _earliest(times_s: Iterable[float | None]) -> float | None:
 
 
 def _taints(resource_slice: Object) -> Iterator[tuple[str, Object]]:
+    """Yield the device's name and the taint, for each NoExecute taint in a ResourceSlice."""
     for device in resource_slice["spec"].get("devices") or ():
         yield from ((device["name"], taint) for taint in device.get("taints") or () if taint["effect"] == "NoExecute")
 

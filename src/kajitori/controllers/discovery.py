@@ -33,7 +33,11 @@ class DiscoveryController(Controller):
         )
 
     def _keys_of(self, obj: Object) -> list[ObjectKey]:
-        """The group of another server is read from aggregated discovery, which responds while that server is down."""
+        """Return the key that refreshes the API group of a CRD or APIService, or the key that refreshes all groups.
+
+        The group of an aggregated API server needs the full refresh: that reads aggregated discovery, which responds
+        even while that server is down.
+        """
         group = obj["spec"].get("group")
         is_local = group and not obj["spec"].get("service")
         return [ObjectKey(BY_GROUP, group) if is_local and self.context.kinds.is_ready else ALL]

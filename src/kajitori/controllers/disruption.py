@@ -103,7 +103,7 @@ class CoveredPods:
         return state is not None and not state.is_deleting
 
     def first_of(self, owner: Owner) -> str:
-        """The name of the owner's first pod."""
+        """Return the name of one pod that `owner` controls: the first in alphabetical order."""
         return self.states.select(lambda state: state.owner == owner)[0]
 
     def count_healthy(self, evicted: Iterable[str]) -> int:
@@ -123,7 +123,10 @@ def needs_scale(budget: Object) -> bool:
 
 
 def budget_status(budget: Object, pods: CoveredPods, scale: int) -> Budget:
-    """The budget's numbers. `scale` is the number of pods that their controllers want."""
+    """Return how many pods the budget expects, and how many of them must be healthy.
+
+    `scale` is the sum of the replicas that the pods' controllers want.
+    """
     spec = budget["spec"]
     if spec.get("maxUnavailable") is not None:
         return Budget(scale, max(0, scale - resolve(spec["maxUnavailable"], scale, up=True)))
@@ -134,7 +137,7 @@ def budget_status(budget: Object, pods: CoveredPods, scale: int) -> Budget:
 
 
 def next_status(budget: Object, pods: CoveredPods, verdict: Budget, now_s: float) -> tuple[Object, float | None]:
-    """The status, and the seconds until a pending eviction expires."""
+    """Return the budget's new status, and the seconds until the first entry of `disruptedPods` expires, or None."""
     old = status_of(budget)
     pending, again_s = _pending(old.get("disruptedPods") or {}, pods, now_s)
     healthy = pods.count_healthy(evicted=pending)
@@ -179,13 +182,13 @@ def _conditions(status: Object, value: str, reason: str, message: str, now_s: fl
 
 def _pending(disrupted: Object, pods: CoveredPods, now_s: float) -> tuple[Object, float | None]:
     """The granted evictions that still count, and the seconds until the first of them expires."""
-    left = {
+    still_pending = {
         name: since
         for name, since in disrupted.items()
         if pods.is_staying(name) and parse_timestamp(since) + EVICTION_PENDING_MAX_S > now_s
     }
-    waits = [parse_timestamp(since) + EVICTION_PENDING_MAX_S - now_s for since in left.values()]
-    return left, min(waits, default=None)
+    waits = [parse_timestamp(since) + EVICTION_PENDING_MAX_S - now_s for since in still_pending.values()]
+    return still_pending, min(waits, default=None)
 
 
 class DisruptionController(Controller):
@@ -272,28 +275,31 @@ class DisruptionController(Controller):
         owners = {state.owner for state in pods.states.states()}
         sizes: dict[str, int] = {}
         for owner in sorted(filter(None, owners)):
-            found = await self._size(key_of(budget), owner)
-            if found is None:
+            size = await self._size(key_of(budget), owner)
+            if size is None:
                 raise UnknownScale(f'found no controllers for pod "{pods.first_of(owner)}"')
-            sizes[found.uid] = found.replicas
+            sizes[size.uid] = size.replicas
         if None in owners:
             self.events.event(budget, "Warning", "UnmanagedPods", UNMANAGED)
         return sum(sizes.values())
 
     async def _size(self, budget: ObjectKey, owner: Owner) -> _Size | None:
-        """The size of the pods' controller; None when it is gone. A Deployment replaces its ReplicaSets."""
+        """Return the uid and the desired replicas of a pod's controller; None if it is gone.
+
+        For a ReplicaSet that belongs to a Deployment, those of the Deployment are returned.
+        """
         builtin = BUILTIN.get((owner.api_version.rpartition("/")[0], owner.kind))
         if builtin is None:
             return await self._size_by_subresource(budget.namespace, owner)
-        found = self._read_workload(budget, builtin, owner.name)
-        if found is None or uid_of(found) != owner.uid:
+        workload = self._read_workload(budget, builtin, owner.name)
+        if workload is None or uid_of(workload) != owner.uid:
             return None
-        above = controller_of(found)
-        if above is not None and above["kind"] == "Deployment":
-            deployment = self._read_workload(budget, DEPLOYMENT, above["name"])
-            if deployment is not None and uid_of(deployment) == above["uid"]:
-                found = deployment
-        return _Size(uid_of(found), replicas_of(found))
+        parent = controller_of(workload)
+        if parent is not None and parent["kind"] == "Deployment":
+            deployment = self._read_workload(budget, DEPLOYMENT, parent["name"])
+            if deployment is not None and uid_of(deployment) == parent["uid"]:
+                workload = deployment
+        return _Size(uid_of(workload), replicas_of(workload))
 
     async def _size_by_subresource(self, namespace: str, owner: Owner) -> _Size | None:
         """The size of a controller of any other kind, from the server; None when it is gone."""

@@ -48,7 +48,7 @@ def template_of(revision: Object) -> Object:
 
 
 def pod_hash(revision: Object) -> str:
-    """The hash by which pods name a revision in their label."""
+    """Return the revision's hash, which its pods carry in the label controller-revision-hash."""
     return labels_of(revision).get(LABEL_CONTROLLER_REVISION_HASH) or name_of(revision).rpartition("-")[2]
 
 
@@ -95,8 +95,9 @@ class History:
         return sorted(found, key=lambda r: (r["revision"], r["metadata"].get("creationTimestamp") or "", name_of(r)))
 
     async def current(self, owner: Object, selector: LabelSelector) -> tuple[Object, int | None]:
-        """The revision of the owner's present template, and collisionCount. It is created or made the newest if
-        necessary.
+        """Return the ControllerRevision of the owner's present template, and the owner's new `collisionCount`.
+
+        The revision is created if it is missing, and gets the highest number if it is an older one.
 
         Revisions that an earlier owner left are adopted first, because the pods that it left belong to them.
         """
@@ -133,7 +134,10 @@ class History:
                 collisions = (collisions or 0) + 1
 
     async def truncate(self, owner: Object, live: Iterable[str]) -> None:
-        """Delete the oldest revisions beyond `revisionHistoryLimit`; those named in `live` do not count."""
+        """Delete the oldest revisions beyond `revisionHistoryLimit`.
+
+        `live` names the revisions that are in use. They are kept, and do not count towards the limit.
+        """
         limit = owner["spec"].get("revisionHistoryLimit")
         for revision in expired(self.of(owner), set(live), 10 if limit is None else limit):
             await self.writes.delete(CONTROLLER_REVISION, revision)
@@ -163,6 +167,9 @@ def _has_template(revision: Object) -> bool:
 
 
 def expired(past: Sequence[Object], live: set[str], limit: int) -> list[Object]:
-    """The oldest revisions of `past` that are not `live`, and exceed the limit."""
+    """Return the revisions to delete: the oldest of `past`, so that at most `limit` unused ones remain.
+
+    `live` names the revisions that are in use.
+    """
     dead = [r for r in past if name_of(r) not in live and not is_deleting(r)]
     return dead[: max(0, len(dead) - limit)]

@@ -106,7 +106,11 @@ class Kinds:
             self._ready.set()
 
     async def refresh_group(self, group: str) -> bool:
-        """Like `refresh`, at the cost of one group. False if the group is incomplete, and `refresh` must decide."""
+        """Read the discovery of one API group, and update the watches of its kinds.
+
+        Returns False, and changes nothing, if the group's discovery fails now or failed last time. The caller must then
+        call `refresh`.
+        """
         discovery = await discover_group(self._client, group)
         if discovery.failed or self._is_failed(group):
             return False
@@ -115,37 +119,42 @@ class Kinds:
         return True
 
     def _replace_group(self, group: str, discovered: list[Resource]) -> None:
-        """Take the newly discovered resources of an API group, and start and stop their watches accordingly."""
+        """Replace the known resources of an API group by the `discovered` ones, and start and stop watches to match."""
         before = self._by_group.pop(group, [])
         for resource in before:
             self._by_kind.pop((resource.api_version, resource.kind), None)
             self._by_group_kind.pop((group, resource.kind), None)
-        found = [self._builtin.by_path(group, each.version, each.plural) or each for each in discovered]
-        wanted: dict[tuple[str, str], Resource] = {}
-        for resource in found:
+        resources = [self._builtin.by_path(group, each.version, each.plural) or each for each in discovered]
+        to_watch: dict[tuple[str, str], Resource] = {}
+        for resource in resources:
             self._by_kind[resource.api_version, resource.kind] = resource
             self._by_group_kind.setdefault((group, resource.kind), resource)
             if set(resource.verbs) >= _NEEDED and (group, resource.plural) not in _IGNORED:
-                wanted.setdefault((group, resource.plural), resource)
+                to_watch.setdefault((group, resource.plural), resource)
         for plural in dict.fromkeys(resource.plural for resource in before):
-            if (group, plural) not in self._watched or (group, plural) in wanted:
+            if (group, plural) not in self._watched or (group, plural) in to_watch:
                 continue
             if self._is_failed(group):
-                found.append(self._watched[group, plural][0])
+                # The kind may be missing only because discovery failed, so it stays watched.
+                resources.append(self._watched[group, plural][0])
             else:
                 self._forget((group, plural))
-        if found:
-            self._by_group[group] = found
-        for identity, resource in wanted.items():
+        if resources:
+            self._by_group[group] = resources
+        for identity, resource in to_watch.items():
             if identity in self._watched and self._is_version_gone(self._watched[identity][0]):
                 self._unfollow(identity)
             if identity not in self._watched:
                 self._follow(identity, resource)
 
     async def _replay(self) -> None:
-        """The smallest kinds go first, so that most owners are known before their dependents."""
-        for informer, cached in sorted(((each, each.list()) for each in self._unreplayed), key=lambda e: len(e[1])):
-            for number, listed in enumerate(cached, 1):
+        """Pass the cached objects of newly watched kinds to the handlers, as ADDED events.
+
+        The kinds with the fewest objects go first, so that most owners are known before their dependents.
+        """
+        cached = {informer: informer.list() for informer in self._unreplayed}
+        for informer in sorted(cached, key=lambda each: len(cached[each])):
+            for number, listed in enumerate(cached[informer], 1):
                 if (obj := informer.get(key_of(listed))) is not None:
                     call_handlers((self._unreplayed[informer],), WatchEventType.ADDED, obj, None)
                 if number % REPLAYED_AT_ONCE == 0:
@@ -153,6 +162,10 @@ class Kinds:
             del self._unreplayed[informer]
 
     async def _listed(self) -> None:
+        """Wait until every watched kind has its initial list.
+
+        After LISTED_WITHIN_S, log those that have not, and go on.
+        """
         awaited = [(resource, informer) for resource, informer, _ in self._watched.values() if not informer.has_synced]
         try:
             await within(self._clock, LISTED_WITHIN_S, asyncio.gather(*(i.synced() for _, i in awaited)))
@@ -177,6 +190,7 @@ class Kinds:
         return (resource.api_version, resource.kind) not in self._by_kind and not self._is_failed(resource.group)
 
     def _forget(self, identity: tuple[str, str]) -> None:
+        """Stop watching a kind that is no longer served, and report its objects to the handlers as deleted."""
         resource, informer, _ = self._watched[identity]
         self._unfollow(identity)
         for obj in informer.list():
@@ -184,6 +198,7 @@ class Kinds:
                 handler(resource, WatchEventType.DELETED, obj, obj)
 
     def _unfollow(self, identity: tuple[str, str]) -> None:
+        """Stop watching a kind, given as (group, plural). Its informer is stopped too, unless the kind is built in."""
         resource, informer, unsubscribe = self._watched.pop(identity)
         unsubscribe()
         self._unreplayed.pop(informer, None)

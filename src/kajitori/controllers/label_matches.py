@@ -14,15 +14,18 @@ _BY_LABEL = "label"
 
 
 class Selectors:
-    """The `spec.selector` of an informer's objects. They are indexed at the first use. Do not use it in a handler of
-    the same informer, which may run before the index has the change."""
+    """Finds the objects of an informer whose `spec.selector` matches given labels.
+
+    The index is built at the first use. Do not use it in an event handler of the same informer: that handler may run
+    before the index has seen the event.
+    """
 
     def __init__(self, informer: Informer, parse: SelectorOf) -> None:
         self._informer = informer
         self._parse = parse
 
     def matching(self, obj: Object) -> list[ObjectKey]:
-        """The objects that select this one."""
+        """Return the keys of the informer's objects whose selector matches the labels of `obj`."""
         return self._index.selecting(namespace_of(obj), labels_of(obj))
 
     @once
@@ -40,7 +43,10 @@ class Selectors:
 
 
 def selected_pods(pods: Informer, namespace: str, selector: LabelSelector) -> list[Object]:
-    """The namespace's pods that a selector matches. Only those with its rarest required label are compared."""
+    """Return the pods of a namespace that a selector matches.
+
+    To avoid testing every pod, it looks up the required label that the fewest pods have, and tests only those pods.
+    """
     pods.add_index(_BY_LABEL, _labels)  # only now, so that a cluster without such objects does not pay for it
     choices = [
         [f"{namespace} {each.key}={value}" for value in each.values]

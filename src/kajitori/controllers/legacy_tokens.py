@@ -85,21 +85,21 @@ class LegacyTokenCleaner(Controller):
     def _unused(self, before_s: float) -> list[Object]:
         """The generated token Secrets that no pod mounts, and that were neither created nor used since this time."""
         mounted: dict[str, set[str]] = {}
-        found = []
+        unused = []
         for secret in self.secrets.list():
-            made_s = parse_timestamp(secret["metadata"]["creationTimestamp"])
-            used = labels_of(secret).get(LABEL_TOKEN_LAST_USED)
-            if secret.get("type") != SECRET_SERVICE_ACCOUNT_TOKEN or is_deleting(secret) or made_s >= before_s:
+            created_s = parse_timestamp(secret["metadata"]["creationTimestamp"])
+            last_used = labels_of(secret).get(LABEL_TOKEN_LAST_USED)
+            if secret.get("type") != SECRET_SERVICE_ACCOUNT_TOKEN or is_deleting(secret) or created_s >= before_s:
                 continue
-            if used and ((used_s := day_s(used)) is None or used_s + _DAY_S > before_s):
+            if last_used and ((used_s := day_s(last_used)) is None or used_s + _DAY_S > before_s):
                 continue
             namespace = namespace_of(secret)
             if self._is_generated(secret):
                 if namespace not in mounted:
                     mounted[namespace] = {name for pod in self.pods.list(namespace) for name in _secrets_of(pod)}
                 if name_of(secret) not in mounted[namespace]:
-                    found.append(secret)
-        return found
+                    unused.append(secret)
+        return unused
 
     def _is_generated(self, secret: Object) -> bool:
         """Whether the token was generated automatically: only such Secrets are listed in the account."""

@@ -67,17 +67,21 @@ class Machine(NamedTuple):
 
 
 def machines(nodes: Iterable[Object], family: str = "IPv4") -> list[Machine]:
-    """The machines that take part, by their addresses of one family: the ready ones, or all if none is. Simulated nodes
-    count only without others."""
+    """Return the machines that can serve load balancers, each with its address of this IP family.
+
+    Several nodes may share a machine. Simulated nodes count only if there is no real node, and unready nodes only if
+    none is ready.
+    """
     candidates = (node for node in nodes if LABEL_EXCLUDE_BALANCERS not in labels_of(node))
-    found = [(address, node) for node in candidates if (address := _address(node, family))]
-    real = [each for each in found if not ip_address(each[0]).is_multicast] or found
-    ready = [each for each in real if condition_is(each[1], "Ready")] or real
+    addressed = [(address, node) for node in candidates if (address := _address(node, family))]
+    # Simulated nodes have multicast addresses.
+    real = [(address, node) for address, node in addressed if not ip_address(address).is_multicast] or addressed
+    ready = [(address, node) for address, node in real if condition_is(node, "Ready")] or real
     by_address = defaultdict(set)
     for address, node in ready:
         by_address[address].add(name_of(node))
     serving = {address for address, node in ready if SERVES_INGRESS in annotations_of(node)}
-    servers = {address for address, node in found if LABEL_ROLE_CONTROL_PLANE in labels_of(node)}
+    servers = {address for address, node in addressed if LABEL_ROLE_CONTROL_PLANE in labels_of(node)}
     return [
         Machine(address, frozenset(names), address in serving, address in servers)
         for address, names in sorted(by_address.items())
@@ -90,7 +94,7 @@ def _address(node: Object, family: str) -> str:
 
 
 def _family_of(address: str) -> str:
-    """A node may write anything there: a text that is no address has the family ""."""
+    """Return "IPv4" or "IPv6"; "" if the text is not an IP address, because a node can report any text."""
     try:
         return f"IPv{ip_address(address).version}"
     except ValueError:
@@ -98,7 +102,7 @@ def _family_of(address: str) -> str:
 
 
 def is_ours(service: Object) -> bool:
-    """Whether nobody else is to give the Service its addresses."""
+    """Whether this controller assigns the Service's addresses: it is a live LoadBalancer without a class."""
     spec = service["spec"]
     return spec.get("type") == "LoadBalancer" and not spec.get("loadBalancerClass") and not is_deleting(service)
 
@@ -110,13 +114,18 @@ def ports_of(service: Object) -> list[Port]:
 def was_served(service: Object) -> bool:
     """Whether the addresses in the status are those that this controller gave."""
     condition = condition_of(service, SERVED)
-    return condition is not None and _listed(load_balancer_addresses(service)) == (
-        condition["message"] if condition["status"] == "True" else ""
-    )
+    if condition is None:
+        return False
+    assigned: str = condition["message"] if condition["status"] == "True" else ""
+    return _listed(load_balancer_addresses(service)) == assigned
 
 
 def _choose_reason(service: Object) -> str:
-    """Our addresses are restored once, as after a quick change of the type. A second removal is a takeover."""
+    """Return the next reason for the Service's condition, which records how often its addresses were removed.
+
+    It is "Served" at first. After one removal, as by a quick change of the Service's type, the addresses are
+    "Restored". A second removal means that another controller has "TakenOver".
+    """
     before: str = (condition_of(service, SERVED) or {}).get("reason", "")
     if load_balancer_addresses(service):
         return before
@@ -223,6 +232,7 @@ class LoadBalancerController(Controller):
         return None
 
     def _find_other_balancer(self) -> str:
+        """Return the API group of another load balancer, such as MetalLB, that has address pools; "" if none has."""
         for group, kind in _POOLS:
             resource = self.context.kinds.by_group_kind(group, kind)
             if resource and (pools := self.context.kinds.cached(resource)) and pools.list():
@@ -251,14 +261,18 @@ class LoadBalancerController(Controller):
             yield f"annotations for other load balancers are ignored: {_listed(names[:_NAMED_MAX])}"
 
     def _places(self, service: Object) -> tuple[list[str], list[tuple[str, str]]]:
-        """The addresses at which all ports of a Service are free, and the reasons against others."""
-        found, problems = [], []
+        """Return the machine addresses that the Service can have, and the problems that rule out the others.
+
+        An address qualifies if all the Service's ports are free there. Each problem is a reason and a message for an
+        event.
+        """
+        addresses, problems = [], []
         if rejected := [f"{name}: {entry.note}" for name, entry in annotations_in(service, Support.REJECTED)]:
             return [], [("UnsupportedAnnotation", rejected[0])]
-        candidates, wanted = self._machines(service), _requested(service)
-        if chosen := [each for each in candidates if ip_address(each.address) == wanted]:
+        candidates, requested_ip = self._machines(service), _requested(service)
+        if chosen := [each for each in candidates if ip_address(each.address) == requested_ip]:
             candidates = chosen
-        if candidates and (is_internal(service) or (wanted is not None and not wanted.is_global)):
+        if candidates and (is_internal(service) or (requested_ip is not None and not requested_ip.is_global)):
             candidates = [each for each in candidates if not _is_public(each.address)]
             if not candidates:
                 return [], [("NoPrivateAddress", "the Service requests a private address, and no machine has one")]
@@ -268,26 +282,30 @@ class LoadBalancerController(Controller):
             if taken := next(self._taken(service, machine), ""):
                 problems.append(("PortTaken", taken))
             else:
-                found.append(machine.address)
-        return found, problems
+                addresses.append(machine.address)
+        return addresses, problems
 
     def _taken(self, service: Object, machine: Machine) -> Iterator[str]:
-        """Messages about ports of a machine that the Service cannot have."""
-        own = self._home_ports
+        """Yield a message for each of the Service's ports that something else already uses on this machine."""
+        reserved = self._home_ports
         if not machine.is_server and machine.nodes.isdisjoint(self._home):
-            own = {port: whose for port, whose in own.items() if machine.serves_ingress and whose.startswith(_INGRESS)}
-        holds = machine.address in load_balancer_addresses(service)
+            # The control plane does not run on this machine, so at most the ports of the Ingress are reserved.
+            reserved = {
+                port: user for port, user in reserved.items() if machine.serves_ingress and user.startswith(_INGRESS)
+            }
+        has_address = machine.address in load_balancer_addresses(service)
         for protocol, number in ports_of(service):
             what = f"port {number}/{protocol} of {machine.address}"
-            if owner := own.get((protocol, number)) or MACHINES_OWN.get((protocol, number)):
+            if owner := reserved.get((protocol, number)) or MACHINES_OWN.get((protocol, number)):
                 other_way = _WITHOUT_INGRESS if owner.startswith(_INGRESS) else ""
                 yield f"{what} belongs to {owner}; choose another port{other_way}"
-            if machine.serves_ingress and not holds and self._is_opened(protocol, number):
+            if machine.serves_ingress and not has_address and self._is_opened(protocol, number):
                 yield f"{what} belongs to {_INGRESS} by ConfigMap {STREAM_PORTS[protocol]}; choose another port"
             for other in self.services.by_index(_BY_PORT, f"{protocol} {number}"):
                 if key_of(other) == key_of(service) or machine.address not in load_balancer_addresses(other):
                     continue
-                if not holds or _age(other) < _age(service):
+                # If both Services have the address already, the older one keeps it.
+                if not has_address or _age(other) < _age(service):
                     yield f"{what} belongs to Service {key_of(other)}; choose another port"
 
     def _is_opened(self, protocol: str, number: int) -> bool:
@@ -315,13 +333,13 @@ class LoadBalancerController(Controller):
 
 
 def _requested(service: Object) -> IPv4Address | IPv6Address | None:
-    """The API does not validate `loadBalancerIP`."""
+    """Return the address in `spec.loadBalancerIP`; None if it is unset or malformed, which the API server allows."""
     text = (service["spec"].get("loadBalancerIP") or "").strip()
     return ip_address(text) if _family_of(text) else None
 
 
 def _is_public(address: str) -> bool:
-    """Simulated nodes have multicast addresses, which nobody can reach."""
+    """Whether the address is reachable from the internet. The multicast addresses of simulated nodes are not."""
     return ip_address(address).is_global and not ip_address(address).is_multicast
 
 
@@ -330,9 +348,10 @@ def _is_local(service: Object) -> bool:
 
 
 def _near_pods(candidates: list[Machine], nodes: set[str], given: list[str]) -> list[Machine]:
-    """The machines with ready pods of a Service. A Service without any keeps its addresses, or gets those of all.
+    """Return the candidates that run one of `nodes`, the nodes with ready pods of a Service.
 
-    Users may wait for an address before they start the pods, and the only pod may be starting again.
+    If no pod is ready, the Service keeps the addresses that it was `given`, or else gets all candidates: users may wait
+    for an address before they start the pods, and the only pod may be restarting.
     """
     if nodes:
         return [machine for machine in candidates if not nodes.isdisjoint(machine.nodes)]

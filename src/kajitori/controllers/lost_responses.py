@@ -26,13 +26,18 @@ class _Search:
 
     labels: set[tuple[str, str]]
     failed: int = 0
+    """The number of creations that have failed so far."""
     covered: int = 0
+    """How many of these failures need no further list request."""
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
 class LostResponses:
-    """Creations that fail together share one list. The server reads the whole namespace for a label selector, so a list
-    for each of hundreds of pods would stall it just after its restart."""
+    """Lists the objects that failed create requests may have created, and passes them to `see`.
+
+    Creations that fail together share one list request. The server reads the whole namespace for a label selector, so a
+    list for each of hundreds of pods would stall it just after its restart.
+    """
 
     def __init__(self, client: Client, clock: Clock, see: See) -> None:
         self._client = client
@@ -41,7 +46,10 @@ class LostResponses:
         self._searches: WeakValueDictionary[Hashable, _Search] = WeakValueDictionary()
 
     async def see_all_like(self, resource: Resource, obj: Object, namespace: str | None) -> None:
-        """Passes a list that was requested after this call, and has `obj` if it exists, to `see`."""
+        """List the objects with the labels of `obj`, whose creation got no response, and pass them to `see`.
+
+        The list is requested after this call begins, so it contains `obj` if the server did create it.
+        """
         labels = set(labels_of(obj).items())
         owner = (controller_of(obj) or {}).get("uid") or frozenset(labels)
         search = self._searches.setdefault((resource.qualified_name, namespace, owner), _Search(labels))
@@ -52,7 +60,11 @@ class LostResponses:
                 search.covered = await self._list(resource, namespace, search)
 
     async def _list(self, resource: Resource, namespace: str | None, search: _Search) -> int:
-        """Returns the number of failures that need no further list. A failure during an outage gets all attempts."""
+        """List the objects with the search's labels, with retries, and pass them to `see`.
+
+        Returns the new value of `search.covered`. If every attempt fails, that includes only the failures from before
+        the first attempt, so that each later failure gets its own attempts.
+        """
         earliest = search.failed
         for attempt in range(1, LISTS_MAX + 1):
             failed, selector = search.failed, str(from_label_set(dict(search.labels)))

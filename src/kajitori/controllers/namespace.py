@@ -53,12 +53,14 @@ class Leftovers:
 
 
 def conditions_of(left: Leftovers) -> list[Object]:
-    """The five conditions of a terminating namespace, in upstream's wording."""
+    """Return the five conditions of a terminating namespace, in upstream's wording, for the content that is `left`."""
 
-    def condition(kind: str, bad: str, good: tuple[str, str], reason: str) -> Object:
-        if bad:
-            return {"type": kind, "status": "True", "reason": reason, "message": bad}
-        return {"type": kind, "status": "False", "reason": good[0], "message": good[1]}
+    def condition(kind: str, problem: str, without_problem: tuple[str, str], problem_reason: str) -> Object:
+        """Return a condition that is True if there is a `problem` message, and False if that is empty."""
+        if problem:
+            return {"type": kind, "status": "True", "reason": problem_reason, "message": problem}
+        reason, message = without_problem
+        return {"type": kind, "status": "False", "reason": reason, "message": message}
 
     undiscovered = "; ".join(f"{group}: {why}" for group, why in sorted(left.undiscovered.items()))
     kinds = ", ".join(f"{name} has {count} resource instances" for name, count in sorted(left.kinds.items()))
@@ -107,7 +109,7 @@ class NamespaceController(Controller):
         super().__init__(context)
         self.namespaces = context.informer(NAMESPACE)
         self.kinds = context.kinds
-        self._looks: dict[ObjectKey, tuple[Leftovers, int]] = {}
+        self._last_leftovers: dict[ObjectKey, tuple[Leftovers, int]] = {}
         """The leftovers of the last round, and the number of rounds in a row with that result."""
 
     def sources(self) -> Iterable[Source]:
@@ -132,7 +134,7 @@ class NamespaceController(Controller):
     async def reconcile(self, key: ObjectKey) -> float | None:
         namespace = self.namespaces.get(key)
         if namespace is None or not is_deleting(namespace):
-            self._looks.pop(key, None)
+            self._last_leftovers.pop(key, None)
             return None
         if FINALIZER not in (namespace["spec"].get("finalizers") or ()):
             return None
@@ -144,9 +146,10 @@ class NamespaceController(Controller):
         left = await self._empty(key.name)
         namespace = await self._report(namespace, left)
         if not left.nothing:
-            before, times = self._looks.get(key, (None, 0))
-            self._looks[key] = (left, times + 1 if left == before else 1)
-            return REQUEUE_BACKOFF.delay_s(self._looks[key][1])
+            left_before, rounds = self._last_leftovers.get(key, (None, 0))
+            rounds = rounds + 1 if left == left_before else 1  # progress resets the backoff
+            self._last_leftovers[key] = (left, rounds)
+            return REQUEUE_BACKOFF.delay_s(rounds)
         finalizers = [f for f in namespace["spec"]["finalizers"] if f != FINALIZER]
         await self.client.update(
             NAMESPACE, {**namespace, "spec": {**namespace["spec"], "finalizers": finalizers}}, subresource="finalize"
@@ -159,6 +162,7 @@ class NamespaceController(Controller):
         return any(await asyncio.gather(*(self._holds(resource, namespace) for resource in kinds)))
 
     async def _holds(self, resource: Resource, namespace: str) -> bool:
+        """Whether the namespace has an object of this kind, apart from those that every namespace gets."""
         try:
             found = (await self.client.list(resource, namespace, limit=2)).items
         except (StatusError, Disconnected):
@@ -166,6 +170,7 @@ class NamespaceController(Controller):
         return any((resource.kind, name_of(obj)) not in GIVEN for obj in found)
 
     async def _empty(self, namespace: str) -> Leftovers:
+        """Delete the namespace's pods and, once they are gone, everything else. Returns the objects that remain."""
         left = Leftovers(undiscovered=dict(self.kinds.failed))
         await self._empty_of(POD, namespace, left)
         if left.kinds:
@@ -175,22 +180,25 @@ class NamespaceController(Controller):
         return left
 
     async def _empty_of(self, resource: Resource, namespace: str, left: Leftovers) -> None:
-        """Delete all objects of a kind. Ask the server, not the cache: a missed object would never be deleted."""
+        """Delete the namespace's objects of one kind, and add those that remain, or the error, to `left`.
+
+        It lists them on the server, because an object that the cache has missed would never be deleted.
+        """
         try:
-            found = await self._some(resource, namespace)
-            if not found:
+            remaining = await self._list_remaining(resource, namespace)
+            if not remaining:
                 return
-            if not all(map(is_deleting, found)):
-                await self._delete_all(resource, namespace, found)
-                found = await self._some(resource, namespace)
-            left.add(resource, found)
+            if not all(map(is_deleting, remaining)):
+                await self._delete_all(resource, namespace, remaining)
+                remaining = await self._list_remaining(resource, namespace)
+            left.add(resource, remaining)
         except NotFound:
             return
         except (StatusError, Disconnected) as error:
             left.failures.append(f"{resource.qualified_name}: {error}")
 
-    async def _some(self, resource: Resource, namespace: str) -> list[Object]:
-        """All objects if they fit on one page; otherwise those in the cache."""
+    async def _list_remaining(self, resource: Resource, namespace: str) -> list[Object]:
+        """Return the namespace's objects of one kind: from the server if they fit on one page, else from the cache."""
         page = await self.client.list(resource, namespace, limit=PAGE)
         if not page.continue_token:
             return page.items

@@ -60,11 +60,12 @@ class _ControlledSummaries(Summaries[_Controlled[S]]):
 
 
 class OwnedPods(Generic[S]):
-    """The pods of the owners of one kind. `create` and `basis` are those of `Summaries`.
+    """Keeps a summary of the pods of each owner of one kind, such as each ReplicaSet.
 
-    A pod belongs to an owner that controls it, if the selector matches and `accepts(owner, pod)` holds. The summary of
-    an owner with fewer than `kept_from` pods is not kept: old revisions and most Jobs have one pod or none, so it would
-    cost memory and save nothing.
+    A pod belongs to the owner that controls it, if the owner's selector matches and `accepts(owner, pod)` is true.
+    `create` returns an owner's empty summary. `basis` returns the parts of the owner on which the summary depends; when
+    they change, it is built again. The summary of an owner with fewer than `kept_from` pods is not kept between calls:
+    old revisions and most Jobs have one pod or none, so it would cost memory and save nothing.
     """
 
     def __init__(
@@ -116,7 +117,11 @@ class OwnedPods(Generic[S]):
         return None if controlled is None else controlled.summary
 
     async def claim(self, owner: Object, *, among: Test = lambda _: True, finalizer: str = "") -> S:
-        """Adopt and release pods as `claim_among` does, and return the summary of those that the owner then has."""
+        """Adopt the orphans that match the owner, release its pods that no longer do, and return its summary.
+
+        Only pods for which `among` is true are adopted or released. Adopted pods get the `finalizer`, and released ones
+        lose it.
+        """
         controlled = self._refresh(owner)
         orphans = self._pods.by_index(BY_CONTROLLER, orphans_of(namespace_of(owner)))
         candidates = list(filter(among, [*controlled.strays.values(), *orphans]))
@@ -143,7 +148,7 @@ class OwnedPods(Generic[S]):
         return max(0.0, min(controlled.available_at_s.values()) - self._context.clock.now())
 
     def note(self, pod: Object) -> None:
-        """Have the summary of the pod's owner read it again."""
+        """Mark the pod as changed, so that its owner's summary reads it from the cache at the next call of `of`."""
         owner = controller_of(pod)
         if owner is not None and owner["kind"] == self._resource.kind:
             self._summaries.note(ObjectKey(namespace_of(pod), owner["name"]), name_of(pod))

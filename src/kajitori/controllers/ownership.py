@@ -35,7 +35,7 @@ class Claim:
 def plan_claim(owner: Object, belongs: Test, candidates: Iterable[Object]) -> Claim:
     """Sort the candidates into those to keep, adopt and release. An owner that is being deleted changes nothing."""
     claim = Claim([], [], [])
-    owner_uid, leaving = uid_of(owner), is_deleting(owner)
+    owner_uid, is_owner_deleting = uid_of(owner), is_deleting(owner)
     for obj in candidates:
         controller = controller_of(obj)
         if controller is not None:
@@ -43,9 +43,9 @@ def plan_claim(owner: Object, belongs: Test, candidates: Iterable[Object]) -> Cl
                 continue
             if belongs(obj):
                 claim.owned.append(obj)
-            elif not leaving:
+            elif not is_owner_deleting:
                 claim.release.append(obj)
-        elif not leaving and not is_deleting(obj) and belongs(obj):
+        elif not is_owner_deleting and not is_deleting(obj) and belongs(obj):
             claim.adopt.append(obj)
     return claim
 
@@ -59,10 +59,9 @@ async def claim(
     *,
     among: Test = lambda _: True,
 ) -> list[Object]:
-    """The objects of `resource` that `owner` controls, after it has adopted and released some.
+    """Adopt and release objects of `resource` by the selector, and return those that `owner` then controls.
 
-    An object belongs to the owner when the selector matches. Objects that are not `among` those in question are left
-    alone. The informer needs the index by controller.
+    Objects for which `among` is false are ignored. The informer of `resource` must have the index BY_CONTROLLER.
     """
     informer = context.informer(resource)
     controlled = informer.by_index(BY_CONTROLLER, uid_of(owner))
@@ -83,19 +82,20 @@ async def claim_among(
     *,
     finalizer: str = "",
 ) -> list[Object]:
-    """The `candidates` that `owner` controls, after it has adopted and released some.
+    """Adopt and release `candidates`, and return those that `owner` then controls.
 
-    Adopted objects get the `finalizer`; released ones lose it.
+    `belongs` says whether the owner should have an object. Adopted objects get the `finalizer`, and released ones lose
+    it.
     """
-    found = plan_claim(owner, belongs, candidates)
-    for stray in found.release:
+    todo = plan_claim(owner, belongs, candidates)
+    for stray in todo.release:
         finalizers = [each for each in _finalizers(stray) if each != finalizer]
         await _set_owners(context, resource, stray, _other_owners(stray, owner), finalizers)
-    if not found.adopt:
-        return found.owned
+    if not todo.adopt:
+        return todo.owned
     await _check_not_deleted(context, owner_resource, owner)
     adopted = []
-    for orphan in found.adopt:
+    for orphan in todo.adopt:
         finalizers = _finalizers(orphan)
         if finalizer and finalizer not in finalizers:
             finalizers.append(finalizer)
@@ -103,7 +103,7 @@ async def claim_among(
         result = await _set_owners(context, resource, orphan, owners, finalizers)
         if result is not None:
             adopted.append(result)
-    return [*found.owned, *adopted]
+    return [*todo.owned, *adopted]
 
 
 def adopters(owners: Selectors, obj: Object) -> list[ObjectKey]:

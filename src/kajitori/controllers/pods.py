@@ -63,13 +63,14 @@ def is_available(pod: Object, min_ready_s: int, now_s: float) -> bool:
 
 
 class Standing(NamedTuple):
-    """The facts that decide how soon a pod is deleted in a scale-down."""
+    """The facts about a pod that decide how soon it is deleted in a scale-down. Lower values are deleted first."""
 
     stage: tuple[bool, int, bool, int]
     """Whether the pod has a node, its phase, whether it is ready, and its deletion cost."""
     node: str
     ready_since_s: float | None
     restarts: tuple[int, int]
+    """The highest restart counts of the main containers and of the sidecars, negated so that more sort first."""
     created_s: float | None
     uid: str
     name: str
@@ -117,8 +118,10 @@ def first_to_delete(pods: Collection[Standing], crowd: Mapping[str, int], count:
 
 
 def by_progress(pods: Iterable[Object]) -> list[Object]:
-    """Sort pods by progress, the least first: by stage, then the latest to be ready, the most restarted and the newest.
-    Unlike `first_to_delete`, this does not look at the application's other pods.
+    """Sort pods so that those that are furthest from serving come first.
+
+    Unassigned pods come before assigned ones, Pending before Running, and not ready before ready. Among equals, the pod
+    that became ready last comes first, then the one with the most restarts, then the newest.
     """
     return sorted(pods, key=_progress)
 
@@ -143,7 +146,7 @@ def _ready_since_s(pod: Object) -> float | None:
 
 
 def deletion_cost(pod: Object) -> int:
-    """The cost that the pod's annotation gives its deletion; 0 without a valid one."""
+    """Return the number in the pod's pod-deletion-cost annotation; 0 if that is missing or invalid."""
     text = annotations_of(pod).get(ANNOTATION_DELETION_COST, "0")
     try:
         return int(text)
@@ -163,6 +166,8 @@ def _fewer_restarts(pod: Object) -> tuple[int, int]:
     """The highest restart counts among the pod's main containers and among its sidecars, both negated."""
     status = status_of(pod)
     sidecars = {c["name"] for c in pod["spec"].get("initContainers") or () if is_sidecar(c)}
-    main = (c.get("restartCount", 0) for c in status.get("containerStatuses") or ())
-    beside = (c.get("restartCount", 0) for c in status.get("initContainerStatuses") or () if c["name"] in sidecars)
-    return -max(main, default=0), -max(beside, default=0)
+    main_counts = (c.get("restartCount", 0) for c in status.get("containerStatuses") or ())
+    sidecar_counts = (
+        c.get("restartCount", 0) for c in status.get("initContainerStatuses") or () if c["name"] in sidecars
+    )
+    return -max(main_counts, default=0), -max(sidecar_counts, default=0)

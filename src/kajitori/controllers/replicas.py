@@ -10,7 +10,11 @@ def replicas_of(owner: Object) -> int:
 
 
 def resolve(value: int | str | None, total: int, *, up: bool) -> int:
-    """The number that an IntOrString means: itself, or its percentage of `total`, rounded `up` or down."""
+    """Return the number that an IntOrString means: an integer as it is, or a percentage of `total`, rounded `up` or
+    down.
+
+    For example, "25%" of 10 is 3 if rounded up, and 2 otherwise. None means 0.
+    """
     if value is None:
         return 0
     if isinstance(value, int):

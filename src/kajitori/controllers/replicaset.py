@@ -60,7 +60,7 @@ class _Failure:
 
 
 class _State(NamedTuple):
-    """The counts of the status that include a pod."""
+    """Says which counters of the ReplicaSet's status include a pod."""
 
     is_labeled: bool = False
     is_ready: bool = False
@@ -98,7 +98,7 @@ class Replicas:
         self._standings.pop(name, None)
 
     def standings(self) -> list[Standing]:
-        """The standing of each active pod."""
+        """Return, for each active pod, the facts that decide how soon it is deleted in a scale-down."""
         for name in self.active.keys() - self._standings.keys():
             self._standings[name] = standing_of(self.active[name])
         return list(self._standings.values())
@@ -110,21 +110,29 @@ def _template_labels(owner: Object) -> dict[str, str] | None:
 
 
 def plan(owner: Object, pods: Replicas, application: Iterable[Replicas], now_s: float) -> Plan:
-    """The pods to create or delete. `application` has the pods of all related sets, for ranking deletions."""
+    """Return how many pods to create, or which to delete.
+
+    `application` has the pods of all ReplicaSets of the same Deployment. Nodes with many of those lose their pods
+    first.
+    """
     surplus = len(pods.active) - replicas_of(owner)
     if surplus <= 0:
         return Plan(create=min(-surplus, WRITES_PER_ROUND_MAX), delete=[])
-    crowd: Counter[str] = Counter()
+    pods_per_node: Counter[str] = Counter()
     for each in application:
-        crowd.update(map(node_name, each.active.values()))
-    names = first_to_delete(pods.standings(), crowd, min(surplus, WRITES_PER_ROUND_MAX), now_s)
+        pods_per_node.update(map(node_name, each.active.values()))
+    names = first_to_delete(pods.standings(), pods_per_node, min(surplus, WRITES_PER_ROUND_MAX), now_s)
     return Plan(create=0, delete=[pods.active[name] for name in names])
 
 
 def next_status(
     owner: Object, pods: Replicas, failure: Object | None, now_s: float, *, with_terminating: bool
 ) -> Object:
-    """The status for these pods; `failure` has the reason and message of rejected writes."""
+    """Return the ReplicaSet's status, with the counts of its pods.
+
+    `failure` has the reason and message for the condition ReplicaFailure, if a write was rejected. `with_terminating`
+    adds `terminatingReplicas`, which a ReplicationController does not have.
+    """
     counts = {
         "fullyLabeledReplicas": pods.states.count(lambda pod: pod.is_labeled),
         "readyReplicas": pods.states.count(lambda pod: pod.is_ready),
@@ -210,7 +218,7 @@ class ReplicaSetController(Controller):
         return available_in_s
 
     def _application(self, owner: Object) -> Iterator[Replicas]:
-        """The pods of all sets with the owner's controller, such as those of a Deployment's other revisions."""
+        """Yield the pod summary of each ReplicaSet of the owner's Deployment, or only the owner's if it has none."""
         deployment = controller_of(owner)
         for each in [owner] if deployment is None else self.owners.by_index(BY_CONTROLLER, deployment["uid"]):
             yield self.pods.of(each)

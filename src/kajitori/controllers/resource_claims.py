@@ -39,13 +39,16 @@ def is_done(pod: Object) -> bool:
 
 
 def claims_from_templates(pod: Object) -> list[tuple[str, str]]:
-    """Pairs of the pod's own name for a claim and the claim's template."""
+    """Return the name and the template's name of each entry in `spec.resourceClaims` that uses a template."""
     wanted = pod["spec"].get("resourceClaims") or ()
     return [(c["name"], c["resourceClaimTemplateName"]) for c in wanted if c.get("resourceClaimTemplateName")]
 
 
 def names_given(pod: Object) -> dict[str, str]:
-    """Maps the pod's own names to the claims that were created; an empty value means that no claim is needed."""
+    """Map the entries of the pod's `spec.resourceClaims`, by name, to the ResourceClaims created for them.
+
+    This reads the pod's status. An empty value means that the entry needs no claim.
+    """
     found = status_of(pod).get("resourceClaimStatuses") or ()
     return {claim["name"]: claim.get("resourceClaimName") or "" for claim in found}
 
@@ -55,7 +58,7 @@ def claims_of(pod: Object) -> list[ObjectKey]:
 
 
 def make_claim(pod: Object, name: str, template: Object) -> Object:
-    """The ResourceClaim that a template gives for the pod's entry of this name."""
+    """Build the ResourceClaim for the entry `name` of the pod's `spec.resourceClaims`, from its template."""
     spec, owner = template["spec"], name_of(pod)
     base = f"{owner}-{name}-"
     if len(base) > _BASE_LENGTH_MAX:  # keeps a part of both names
@@ -112,16 +115,22 @@ class PodClaimController(Controller):
         return None
 
     async def _ensure(self, pod: Object, name: str, template: str, given: str | None) -> str:
-        """The name of the claim. One that was created but not yet recorded in the pod's status is found again."""
-        mine = [c for c in self.claims.by_index(BY_CONTROLLER, uid_of(pod)) if annotations_of(c).get(OF_POD) == name]
-        if mine:
-            return name_of(min(mine, key=lambda claim: name_of(claim) != given))
+        """Return the name of the ResourceClaim for the pod's entry `name`, and create the claim if there is none.
+
+        A claim that was created but not yet recorded in the pod's status is reused. If there are several, the recorded
+        one, `given`, is preferred.
+        """
+        existing = [
+            c for c in self.claims.by_index(BY_CONTROLLER, uid_of(pod)) if annotations_of(c).get(OF_POD) == name
+        ]
+        if existing:
+            return name_of(min(existing, key=lambda claim: name_of(claim) != given))
         try:
-            found = self.templates.get(ObjectKey(namespace_of(pod), template))
-            if found is None:
+            claim_template = self.templates.get(ObjectKey(namespace_of(pod), template))
+            if claim_template is None:
                 missing = f'resourceclaimtemplate.resource.k8s.io "{template}" not found'
                 raise NotFound(f'resource claim template "{template}": {missing}')
-            return name_of(await self.writes.create(RESOURCE_CLAIM, make_claim(pod, name, found)))
+            return name_of(await self.writes.create(RESOURCE_CLAIM, make_claim(pod, name, claim_template)))
         except Exception as error:
             self.events.event(pod, "Warning", "FailedResourceClaimCreation", f"PodResourceClaim {name}: {error}")
             raise
@@ -151,19 +160,22 @@ class ClaimReleaseController(Controller):
             return None
         status = status_of(claim)
         reserved = status.get("reservedFor") or []
-        left = [consumer for consumer in reserved if not await self._is_gone(key.namespace, consumer)]
+        consumers = [consumer for consumer in reserved if not await self._is_gone(key.namespace, consumer)]
         if status.get("allocation") is not None:
-            left += self._unreserved(claim, left)[: max(0, CONSUMERS_MAX - len(left))]
-        if not left and (reserved or is_deleting(claim)):
+            consumers += self._unreserved(claim, consumers)[: max(0, CONSUMERS_MAX - len(consumers))]
+        if not consumers and (reserved or is_deleting(claim)):
             claim = await self._free(claim)
-        elif left != reserved:
-            await self.writes.update_status(RESOURCE_CLAIM, claim, {**status, "reservedFor": left})
-        if not left and not is_deleting(claim) and self._was_for_a_pod_that_is_done(claim):
+        elif consumers != reserved:
+            await self.writes.update_status(RESOURCE_CLAIM, claim, {**status, "reservedFor": consumers})
+        if not consumers and not is_deleting(claim) and self._was_for_a_pod_that_is_done(claim):
             await self.writes.delete(RESOURCE_CLAIM, claim)
         return None
 
     def _unreserved(self, claim: Object, reserved: list[Object]) -> list[Object]:
-        """References to pods that use the claim, and were bound by their `nodeName`."""
+        """Return new `reservedFor` entries for the pods on nodes that use the claim, but are not in `reserved`.
+
+        Such pods were bound by their `nodeName`, so no scheduler has reserved the claim for them.
+        """
         known, owner = {consumer["uid"] for consumer in reserved}, controller_of(claim) or {}
         return [
             as_consumer(pod)

@@ -113,13 +113,16 @@ class ControllerManager:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _keep(self, controller: Loop[Any], *, again: bool) -> None:
-        """Run one controller, and restart it whenever it ends. `again`: it ran before, and another process has led
-        since."""
+        """Run one controller once its informers have synced, and restart it with backoff whenever it ends.
+
+        `again` means that this process has regained the leadership. All keys are then requeued, because another leader
+        may have acted meanwhile.
+        """
         name, failures = controller.name, 0
         ACTING.set(ACCOUNTS.get(name, ""))
-        waits = sorted(i.resource.qualified_name for i in self._needed[name] if not i.has_synced)
-        if waits:
-            self.troubles[name] = f"is waiting for the initial list of {', '.join(waits)}"
+        unsynced = sorted(i.resource.qualified_name for i in self._needed[name] if not i.has_synced)
+        if unsynced:
+            self.troubles[name] = f"is waiting for the initial list of {', '.join(unsynced)}"
             log.warning("%s %s", name, self.troubles[name])
             await asyncio.gather(*(informer.synced() for informer in self._needed[name]))
         if again:

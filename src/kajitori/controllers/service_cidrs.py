@@ -29,7 +29,7 @@ def contains(service_cidr: Object, address: str) -> bool:
 
 
 def is_needed(service_cidr: Object, others: Iterable[Object], addresses: Iterable[Object]) -> bool:
-    """Whether an address belongs to this range and to no other one."""
+    """Whether a Service has an address that lies in this ServiceCIDR and in none of the `others`."""
     others = [other for other in others if name_of(other) != name_of(service_cidr)]
     label, manager = MANAGED_BY
     given = [name_of(address) for address in addresses if labels_of(address).get(label) == manager]
@@ -48,7 +48,10 @@ class ServiceCidrController(Controller):
         return (own(SERVICE_CIDR), mapped(SERVICE_CIDR, self._leaving), mapped(IP_ADDRESS, self._leaving))
 
     def _leaving(self, _changed: Object) -> list[ObjectKey]:
-        """Ranges that are being deleted: any change may release or keep them."""
+        """Return the ServiceCIDRs that are being deleted.
+
+        Any change of an address or range may affect their finalizer.
+        """
         return [key_of(cidr) for cidr in self.cidrs.list() if is_deleting(cidr)]
 
     async def reconcile(self, key: ObjectKey) -> float | None:

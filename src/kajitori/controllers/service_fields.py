@@ -1,4 +1,7 @@
-"""The class of every field and well-known annotation of a Service; docs/guides/load-balancers.md prints the table."""
+"""Lists how each field and well-known annotation of a Service is supported: implemented, ignored or rejected.
+
+docs/guides/load-balancers.md prints the table.
+"""
 
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
@@ -62,7 +65,10 @@ _PATTERNS = sorted((name for name in FIELDS if "*" in name), key=len, reverse=Tr
 
 
 def annotations_in(service: Object, support: Support) -> Iterator[tuple[str, Entry]]:
-    """The Service's annotations of one class; the most specific entry of the table decides."""
+    """Yield the name and the entry in FIELDS of each of the Service's annotations with this level of `support`.
+
+    An exact name in FIELDS takes precedence over patterns, and a longer pattern over a shorter one.
+    """
     for name in sorted(annotations_of(service)):
         known = name if name in FIELDS else next((each for each in _PATTERNS if fnmatchcase(name, each)), None)
         if known is not None and FIELDS[known].support is support:

@@ -20,15 +20,21 @@ class _Starting:
 
 
 class StatusPacing:
-    """`requeue` takes a set's key and a delay in seconds."""
+    """Delays a ReplicaSet's reconciliation while its pods become ready, so that one status write covers several.
+
+    `requeue(key, delay_s)` queues a ReplicaSet after a delay.
+    """
 
     def __init__(self, requeue: Callable[[ObjectKey, float], None]) -> None:
         self._requeue = requeue
         self._starting: dict[ObjectKey, _Starting] = {}
 
     def cannot_wait(self, pod: Object, old: Object) -> bool:
-        """Whether a pod's change needs a reconciliation now. If it only became ready, and others have yet to, the set
-        is queued after a pause instead."""
+        """Whether a pod's update must trigger the reconciliation of its ReplicaSet now.
+
+        If the pod has only become ready, and other pods of the set are still unready, this returns False and queues the
+        set after a pause.
+        """
         if _membership(pod) != _membership(old):
             return True
         was_ready = is_ready(old)
@@ -47,7 +53,7 @@ class StatusPacing:
         return False
 
     def suspend(self, key: ObjectKey) -> None:
-        """Delay no change until the set's pods are counted again."""
+        """Stop delaying the set's reconciliations, until `expect` is called for it again."""
         if starting := self._starting.get(key):
             starting.unready = 0
 
@@ -58,10 +64,12 @@ class StatusPacing:
             self._starting[key] = _Starting(unready, before.pause_s if before else 0.0)
 
     def observe_write(self, key: ObjectKey, latency_s: float) -> None:
+        """Set the set's pause in proportion to the latency of its last status write."""
         if starting := self._starting.get(key):
             starting.pause_s = min(PAUSE_MAX_S, PAUSE_IN_WRITES * latency_s)
 
 
 def _membership(pod: Object) -> tuple[object, ...]:
+    """Return the fields that decide whether a pod counts as a replica of its set."""
     metadata = pod["metadata"]
     return metadata.get("labels"), metadata.get("ownerReferences"), metadata.get("deletionTimestamp"), is_terminal(pod)

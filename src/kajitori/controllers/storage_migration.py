@@ -40,7 +40,7 @@ _MISMATCH = "The migration has succeeded but the stored versions have not been u
 
 
 def _target(migration: Object) -> ObjectKey:
-    """The group and the plural name."""
+    """Return the resource to migrate as a queue key: its API group as the namespace, and its plural as the name."""
     wanted = migration["spec"]["resource"]
     return ObjectKey(wanted.get("group") or "", wanted["resource"])
 
@@ -49,12 +49,13 @@ def _has_ended(migration: Object) -> bool:
     return condition_is(migration, "Succeeded") or condition_is(migration, "Failed")
 
 
-def _turn(migration: Object) -> tuple[bool, str, str]:
+def _run_order(migration: Object) -> tuple[bool, str, str]:
+    """Return the sort key for the migrations of one resource: the running one first, then the oldest."""
     return not condition_is(migration, "Running"), migration["metadata"]["creationTimestamp"], name_of(migration)
 
 
 class _Failure(Exception):
-    """Retrying does not help."""
+    """An error that fails the migration, because a retry would not help."""
 
 
 class StorageVersionMigrator(Controller):
@@ -70,9 +71,11 @@ class StorageVersionMigrator(Controller):
         return (mapped(self.resource, lambda migration: [_target(migration)]),)
 
     async def reconcile(self, key: ObjectKey) -> float | None:
-        """Takes one step; its write requeues the key."""
+        """Advance the first unfinished migration of a resource by one step. The step's write triggers the next one."""
         own = [each for each in self.migrations.list() if _target(each) == key]
-        migration = min((m for m in own if condition_is(m, "Running") or not _has_ended(m)), key=_turn, default=None)
+        migration = min(
+            (m for m in own if condition_is(m, "Running") or not _has_ended(m)), key=_run_order, default=None
+        )
         if migration is None:
             if not own:
                 await self._mark_deleted(key)
@@ -93,7 +96,11 @@ class StorageVersionMigrator(Controller):
         await self._report(migration, "Running", "MigrationRunning", "The migration is running")
 
     async def _migrate(self, migration: Object) -> float | None:
-        """Rewrite every object that is older than the migration's checkpoint. The first call only records that."""
+        """Rewrite every object that has not been written since the migration's checkpoint.
+
+        The checkpoint is the resourceVersion in the migration's status. The first call only records it. Returns the
+        seconds until a retry if the resource is not in discovery yet.
+        """
         await self.context.kinds.ready()
         if (resource := self.context.kinds.by_group_plural(*_target(migration))) is None:
             if self.clock.now() < parse_timestamp(migration["metadata"]["creationTimestamp"]) + DISCOVERY_WAIT_S:
@@ -122,7 +129,7 @@ class StorageVersionMigrator(Controller):
         return None
 
     async def _written_until(self, resource: Resource, revision: int) -> list[Object]:
-        """The identities of the objects that nobody has written since the migration began."""
+        """Return namespace, name, uid and resourceVersion of each object whose last write is not after `revision`."""
         found: list[Object] = []
         token = ""
         while True:
@@ -151,11 +158,15 @@ class StorageVersionMigrator(Controller):
             await self._mark(definition, "False", "MigrationFailed", "The migration has failed")
         elif definition:
             # After a change of the CRD, objects may have been written in yet another version.
-            began_at = (condition_of(definition, _MIGRATING) or {}).get("observedGeneration")
-            is_settled = began_at == definition["metadata"]["generation"] and not _found_mismatch(definition)
+            generation_at_start = (condition_of(definition, _MIGRATING) or {}).get("observedGeneration")
+            is_crd_unchanged = generation_at_start == definition["metadata"]["generation"] and not _found_mismatch(
+                definition
+            )
             stored = [each["name"] for each in definition["spec"]["versions"] if each.get("storage")]
-            more = {"storedVersions": stored} if is_settled else {}
-            await self._mark(definition, "False", "MigrationSucceeded", _UPDATED if is_settled else _MISMATCH, more)
+            more = {"storedVersions": stored} if is_crd_unchanged else {}
+            await self._mark(
+                definition, "False", "MigrationSucceeded", _UPDATED if is_crd_unchanged else _MISMATCH, more
+            )
         await self._report(migration, "Running", "MigrationCompleted", "Migration completed", "False")
 
     async def _mark_deleted(self, target: ObjectKey) -> None:
@@ -168,7 +179,7 @@ class StorageVersionMigrator(Controller):
 
     async def _report(self, migration: Object, kind: str, reason: str, message: str, state: str = "True") -> None:
         if current := self._current(migration):
-            status = self._with(current, {"type": kind, "status": state, "reason": reason, "message": message})
+            status = self._status_with(current, {"type": kind, "status": state, "reason": reason, "message": message})
             await self.writes.update_status(self.resource, current, status)
 
     async def _definition(self, target: ObjectKey) -> Object | None:
@@ -181,14 +192,17 @@ class StorageVersionMigrator(Controller):
     async def _mark(
         self, definition: Object, state: str, reason: str, message: str, more: Object | None = None
     ) -> None:
+        """Set the CRD's condition StorageMigrating. `more` has further fields for its status."""
         meta = definition["metadata"]
         condition = {"type": _MIGRATING, "status": state, "reason": reason, "message": message}
-        conditions = self._with(definition, {**condition, "observedGeneration": meta["generation"]})["conditions"]
+        conditions = self._status_with(definition, {**condition, "observedGeneration": meta["generation"]})[
+            "conditions"
+        ]
         status = {"conditions": conditions, **(more or {})}
         patch = {"metadata": {"resourceVersion": meta["resourceVersion"]}, "status": status}
         await self.writes.patch(CUSTOM_RESOURCE_DEFINITION, definition, patch, subresource="status")
 
-    def _with(self, obj: Object, condition: Object) -> Object:
+    def _status_with(self, obj: Object, condition: Object) -> Object:
         status: Object = deepcopy(status_of(obj))
         status["conditions"] = status.get("conditions") or []
         set_condition(status["conditions"], condition, timestamp(self.clock.now()))
@@ -196,5 +210,8 @@ class StorageVersionMigrator(Controller):
 
 
 def _found_mismatch(definition: Object) -> bool:
-    """Whether an earlier attempt to finish has found one. It has overwritten the generation of the beginning."""
+    """Whether an earlier call of `_finish` has reported that the CRD changed during the migration.
+
+    That call overwrote the condition's `observedGeneration`, so only the message still shows the change.
+    """
     return (condition_of(definition, _MIGRATING) or {}).get("message") == _MISMATCH

@@ -94,7 +94,7 @@ class Summaries(Generic[S]):
         return None if kept is None else kept.summary
 
     def note(self, key: ObjectKey, pod_name: str) -> None:
-        """Have the object's summary read this pod again."""
+        """Mark a pod as changed, so that the object's summary reads it from the cache at the next call of `of`."""
         kept = self._kept.get(key)
         if kept is not None:
             kept.changed[pod_name] = None
@@ -119,11 +119,14 @@ class Summaries(Generic[S]):
 
 
 class SelectedPods(Summaries[S]):
-    """Summaries of the pods that Services or disruption budgets select. The controller must watch pods with
-    `selecting`, and its `basis` must change with every write of the selector, even one that is taken back."""
+    """Summaries of the pods that Services or disruption budgets select.
+
+    The controller must pass every changed pod to `selecting`. Its `basis` must change whenever the selector does, even
+    if the selector is changed back: pods that changed in between were matched against the other selector.
+    """
 
     def selecting(self, pod: Object) -> list[ObjectKey]:
-        """The objects that select a changed pod. Their summaries will read it again."""
+        """Return the keys of the objects that select this pod, and mark the pod as changed in their summaries."""
         keys = self.selectors.matching(pod)
         for key in keys:
             self.note(key, name_of(pod))

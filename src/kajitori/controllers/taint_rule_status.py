@@ -17,7 +17,7 @@ class Impact(NamedTuple):
 
 
 def eviction_condition(rule: Object, impact: Impact) -> Object:
-    """The condition without its time."""
+    """Return the rule's condition EvictionInProgress, without `lastTransitionTime`."""
     effect, count = rule["spec"]["taint"]["effect"], len(impact.pending)
     spread = len({key.namespace for key in impact.pending})
     namespaces = "1 namespace" if spread == 1 else f"{spread} different namespaces"

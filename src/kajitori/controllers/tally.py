@@ -54,7 +54,7 @@ class Tally(Generic[Key, State]):
         return self._groups.keys()
 
     def keys_in(self, state: State) -> AbstractSet[Key]:
-        """The keys that have one of the `states`."""
+        """Return the keys that have this state. At least one key must have it."""
         return self._groups[state].keys
 
     def count(self, test: Callable[[State], object]) -> int:

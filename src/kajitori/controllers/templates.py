@@ -9,20 +9,28 @@ from kajitori.api.objects.pods import containers_of
 
 
 def make_equal_pods(one: Object, other: Object) -> bool:
-    """Whether both make equal pods. Defaults of newer versions, and empty fields of other servers, restart no pod."""
+    """Whether two pod templates produce equal pods.
+
+    Defaulted and empty fields are ignored, so that a template that another version or server stored does not restart
+    the pods.
+    """
     if one == other:
         return True
     return _gist(one) == _gist(other) and _filled(one) == _filled(other)
 
 
 def _gist(template: Object) -> tuple[Any, ...]:
-    """Fields that no version fills in. Most different templates differ here, which saves the full comparison."""
+    """Return labels, annotations, images and commands, which defaulting never changes.
+
+    Most templates that differ do so here, which saves the full comparison.
+    """
     meta = template.get("metadata") or {}
     containers = [(c.get("image"), c.get("command"), c.get("args")) for c in containers_of(template["spec"])]
     return meta.get("labels") or {}, meta.get("annotations") or {}, containers
 
 
 def _filled(template: Object) -> Any:
+    """Return a copy of the template with all defaults set, and without empty fields."""
     filled = copy.deepcopy(_without_empty(template))
     default_pod_template(filled)
     return _without_empty(filled)

@@ -18,7 +18,7 @@ def _is_of_signer(bundle: Object) -> bool:
 
 
 class ServingBundlePublisher(Controller):
-    """The bundle is named after its content. The signer's other bundles are deleted."""
+    """Keeps one ClusterTrustBundle with the current CA, named after its hash, and deletes the signer's others."""
 
     name = "kube-apiserver-serving-clustertrustbundle-publisher-controller"
     workers = 1

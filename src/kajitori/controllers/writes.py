@@ -82,7 +82,10 @@ class Writes:
             raise
 
     async def see(self, resource: Resource, created: Sequence[Object]) -> None:
-        """Wait until the cache has caught up with these creations. A watch is ordered, so the newest one decides."""
+        """Wait until the cache contains the `created` objects, or until a timeout.
+
+        A watch delivers events in order, so it is enough to wait for the newest object.
+        """
         if created:
             newest = max(created, key=revision_of)
             for _ in range(UNSEEN_WAITS_MAX if newest["metadata"].get("generateName") else 1):
@@ -171,7 +174,7 @@ class Writes:
                 future.set_result(True)
 
     async def _until(self, resource: Resource, obj: Object, satisfied: Callable[[Object | None], bool]) -> bool:
-        """Wait until the cached version of the object is as `satisfied` wants it. False if that takes too long."""
+        """Wait until `satisfied` is true for the cached object, which is None if absent. Returns False on a timeout."""
         kind, key = _kind(resource), key_of(obj)
         informer = self._informers.get(kind)
         if informer is None or satisfied(informer.get(key)):
@@ -206,5 +209,5 @@ def revision_of(obj: Object) -> int:
 
 
 def _at_least(cached: Object | None, written: Object) -> bool:
-    """Whether the cache has reached the written version, or has a successor of that name."""
+    """Whether the cached object is at least as new as the `written` one, or is another object with its name."""
     return cached is not None and (uid_of(cached) != uid_of(written) or revision_of(cached) >= revision_of(written))

@@ -43,7 +43,7 @@ HIGHER = (
 
 @dataclass(slots=True)
 class ScalingHistory:
-    """An autoscaler's memory between rounds: the sizes proposed and the changes made, each with its moment."""
+    """The recent proposals and size changes of one autoscaler, as pairs of a time and a number of replicas."""
 
     proposals: list[tuple[float, int]] = field(default_factory=list)
     changes: list[tuple[float, int]] = field(default_factory=list)
@@ -59,7 +59,10 @@ class ScalingHistory:
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """`stabilized` and `limited` are reason and message for AbleToScale and ScalingLimited."""
+    """The number of replicas to set, and why it differs from the proposal.
+
+    `stabilized` has the reason and message for the condition AbleToScale, and `limited` those for ScalingLimited.
+    """
 
     replicas: int
     stabilized: Reason = READY
@@ -75,29 +78,39 @@ def limit(
     now_s: float,
     stabilization_s: float = STABILIZATION_S,
 ) -> Decision:
-    """The size to set now; remembers the proposal. `stabilization_s` is the default of the wait before shrinking."""
-    least = autoscaler["spec"].get("minReplicas", 1)
-    most = autoscaler["spec"]["maxReplicas"]
+    """Apply the stabilization windows, the rate policies and min/maxReplicas to the `proposed` number of replicas.
+
+    The proposal is recorded in `memory`. `stabilization_s` is the scale-down window for an autoscaler that sets none.
+    """
+    min_replicas = autoscaler["spec"].get("minReplicas", 1)
+    max_replicas = autoscaler["spec"]["maxReplicas"]
     behavior = autoscaler["spec"].get("behavior")
     if not behavior:
+        # Take the highest recent proposal, but grow to at most twice the current size, or to 4.
         size = max(proposed, *_recent(memory, now_s - stabilization_s), 0)
         _remember(memory, proposed, now_s, stabilization_s)
-        decision = _bounded(size, least, TOO_FEW, *_nearer(most, TOO_MANY, max(2 * current, 4), TOO_FAST_UP))
+        decision = _bounded(
+            size, min_replicas, TOO_FEW, *_nearer(max_replicas, TOO_MANY, max(2 * current, 4), TOO_FAST_UP)
+        )
         return decision if size == proposed else replace(decision, stabilized=HIGHER)
     up, down = _rules(behavior, "scaleUp", _UP), _rules(behavior, "scaleDown", _DOWN)
-    up_s, down_s = up["stabilizationWindowSeconds"], down.get("stabilizationWindowSeconds", stabilization_s)
-    lowest = min([proposed, *_recent(memory, now_s - up_s)])
-    highest = max([proposed, *_recent(memory, now_s - down_s)])
-    _remember(memory, proposed, now_s, max(up_s, down_s))
+    up_window_s, down_window_s = (
+        up["stabilizationWindowSeconds"],
+        down.get("stabilizationWindowSeconds", stabilization_s),
+    )
+    lowest = min([proposed, *_recent(memory, now_s - up_window_s)])
+    highest = max([proposed, *_recent(memory, now_s - down_window_s)])
+    _remember(memory, proposed, now_s, max(up_window_s, down_window_s))
+    # Scale up only to the lowest recent proposal, and down only to the highest.
     size = min(max(current, lowest), highest)
     decision = Decision(size)
     if size > current:
         ceiling = _ceiling(up, current, memory.changes, now_s)
-        decision = _bounded(size, 0, TOO_FEW, *_nearer(most, TOO_MANY, ceiling, TOO_FAST_UP))
+        decision = _bounded(size, 0, TOO_FEW, *_nearer(max_replicas, TOO_MANY, ceiling, TOO_FAST_UP))
     elif size < current:
         floor = _floor(down, current, memory.changes, now_s)
-        least, too_few = (floor, TOO_FAST_DOWN) if floor > least else (least, TOO_FEW)
-        decision = _bounded(size, least, too_few, size, TOO_MANY)
+        min_replicas, too_few = (floor, TOO_FAST_DOWN) if floor > min_replicas else (min_replicas, TOO_FEW)
+        decision = _bounded(size, min_replicas, too_few, size, TOO_MANY)
     return decision if size == proposed else replace(decision, stabilized=LOWER if proposed >= current else HIGHER)
 
 
@@ -110,6 +123,7 @@ def _remember(memory: ScalingHistory, proposed: int, now_s: float, window_s: flo
 
 
 def _bounded(size: int, least: int, too_few: Reason, most: int, too_many: Reason) -> Decision:
+    """Clamp `size` between `least` and `most`. `too_few` and `too_many` are the reasons to report for each bound."""
     if size < least:
         return Decision(least, limited=too_few, is_limited=True)
     if size > most:
@@ -118,18 +132,22 @@ def _bounded(size: int, least: int, too_few: Reason, most: int, too_many: Reason
 
 
 def _nearer(most: int, too_many: Reason, limit: int, too_fast: Reason) -> tuple[int, Reason]:
+    """Return the lower of two upper bounds, maxReplicas (`most`) and the rate `limit`, with its reason."""
     return (limit, too_fast) if limit < most else (most, too_many)
 
 
 def _rules(behavior: Object, direction: str, usual: Object) -> Object:
+    """Return the rules for "scaleUp" or "scaleDown", with the defaults in `usual` for fields that are not set."""
     return {**usual, **{key: value for key, value in (behavior.get(direction) or {}).items() if value is not None}}
 
 
 def _changed(changes: Sequence[tuple[float, int]], period_s: float, now_s: float) -> int:
+    """Return the net number of replicas that were added in the last `period_s`; negative if more were removed."""
     return sum(change for at, change in changes if at > now_s - period_s)
 
 
 def _ceiling(rules: Object, current: int, changes: Sequence[tuple[float, int]], now_s: float) -> int:
+    """Return the most replicas that the scale-up policies allow now, given the recent `changes`."""
     if rules["selectPolicy"] == "Disabled":
         return current
     sizes: list[int] = []
@@ -141,6 +159,7 @@ def _ceiling(rules: Object, current: int, changes: Sequence[tuple[float, int]], 
 
 
 def _floor(rules: Object, current: int, changes: Sequence[tuple[float, int]], now_s: float) -> int:
+    """Return the fewest replicas that the scale-down policies allow now, given the recent `changes`."""
     if rules["selectPolicy"] == "Disabled":
         return current
     sizes: list[int] = []
@@ -152,7 +171,7 @@ def _floor(rules: Object, current: int, changes: Sequence[tuple[float, int]], no
 
 
 def into_bounds(autoscaler: Object, current: int) -> tuple[int, str] | None:
-    """The size and the reason if the target is outside the autoscaler's range: then no metric is read."""
+    """Return min- or maxReplicas, with a message, if `current` is beyond that bound; None if it is within both."""
     if current > (most := autoscaler["spec"]["maxReplicas"]):
         return most, "Current number of replicas above Spec.MaxReplicas"
     if current < (least := autoscaler["spec"].get("minReplicas", 1)):

@@ -73,7 +73,10 @@ class HorizontalPodAutoscalerController(Controller):
         return self.settings.period_s
 
     async def _autoscale(self, key: ObjectKey, round_: "_Round") -> None:
-        """Raises _SyncAborted when this round decides nothing."""
+        """Read the target's scale, compute the desired size, and resize the target.
+
+        Raises _SyncAborted on a failure.
+        """
         try:
             resource, scale = await self._target(round_.autoscaler)
         except (StatusError, Disconnected, LookupError) as error:
@@ -93,7 +96,10 @@ class HorizontalPodAutoscalerController(Controller):
         round_.status["desiredReplicas"] = wanted
 
     async def _target(self, autoscaler: Object) -> tuple[Resource, Object]:
-        """The target and its scale; any served version of the kind will do. Raises LookupError."""
+        """Return the resource of the autoscaler's target, and the target's Scale object.
+
+        The version in `scaleTargetRef` is ignored. Raises LookupError if the kind is not served.
+        """
         reference, namespace = autoscaler["spec"]["scaleTargetRef"], namespace_of(autoscaler)
         api_version = reference.get("apiVersion") or ""
         if api_version.count("/") > 1:
@@ -121,10 +127,13 @@ class HorizontalPodAutoscalerController(Controller):
         return decision.replicas, f"{best.name} above target" if proposed > current else "All metrics below target"
 
     async def _measure(self, key: ObjectKey, round_: "_Round", scale: Object) -> Measured:
-        """The largest proposal of all metrics. If one fails, only scaling up is allowed. Raises _SyncAborted."""
-        asked = self._asked(key, round_, scale)
+        """Read all metrics, and return the one that asks for the most replicas.
+
+        Raises _SyncAborted if no metric can be read, or if one fails and the others ask for a scale-down.
+        """
+        query = self._build_query(key, round_, scale)
         metrics = round_.autoscaler["spec"].get("metrics") or ()
-        evaluation = await self._measuring.measure_all(asked, metrics)
+        evaluation = await self._measuring.measure_all(query, metrics)
         best, failures = evaluation.best, evaluation.failures
         round_.status["currentMetrics"] = evaluation.statuses
         for error in failures:
@@ -143,8 +152,11 @@ class HorizontalPodAutoscalerController(Controller):
         round_.condition("ScalingActive", True, "ValidMetricFound", message)
         return best
 
-    def _asked(self, key: ObjectKey, round_: "_Round", scale: Object) -> MetricQuery:
-        """Raises _SyncAborted when the target's pods cannot be identified, or have several autoscalers."""
+    def _build_query(self, key: ObjectKey, round_: "_Round", scale: Object) -> MetricQuery:
+        """Find the target's pods, and return the query for their metrics.
+
+        Raises _SyncAborted if the target has no valid selector, or if another autoscaler controls some of the pods.
+        """
         text = status_of(scale).get("selector") or ""
         if not text:
             message = "the HPA target's scale is missing a selector"
@@ -173,15 +185,18 @@ class HorizontalPodAutoscalerController(Controller):
         return MetricQuery(key.namespace, text, int(status_of(scale).get("replicas") or 0), inputs)
 
     async def _resize(self, round_: "_Round", resource: Resource, scale: Object, wanted: int, why: str) -> None:
-        """Raises _SyncAborted."""
-        for left in reversed(range(RESIZE_TRIES)):
+        """Set the target's replicas to `wanted`, and retry after conflicts.
+
+        `why` is the reason for the event. Raises _SyncAborted if the write fails.
+        """
+        for tries_left in reversed(range(RESIZE_TRIES)):
             try:
                 await self.client.update(
                     resource, {**scale, "spec": {**scale["spec"], "replicas": wanted}}, subresource="scale"
                 )
                 break
             except (StatusError, Disconnected) as error:
-                if isinstance(error, Conflict) and left:
+                if isinstance(error, Conflict) and tries_left:
                     scale = await self.client.get(resource, name_of(scale), namespace_of(scale), subresource="scale")
                     continue
                 message = f"the HPA controller was unable to update the target scale: {error}"
@@ -199,7 +214,7 @@ class HorizontalPodAutoscalerController(Controller):
 
 @dataclass(frozen=True, slots=True)
 class _SyncAborted(Exception):
-    """This round decides nothing; reason and message are those of an event."""
+    """Ends a reconciliation without scaling. The reason and the message are for a warning event."""
 
     reason: str
     message: str
@@ -207,7 +222,7 @@ class _SyncAborted(Exception):
 
 @dataclass(slots=True)
 class _Round:
-    """The status that results from one round."""
+    """One reconciliation of an autoscaler, which collects the status to write at its end."""
 
     autoscaler: Object
     now_s: float
@@ -233,5 +248,6 @@ class _Round:
         set_condition(self.status["conditions"], new, timestamp(self.now_s))
 
     def rejection(self, reason: str, message: str) -> _SyncAborted:
+        """Set the condition ScalingActive to False, and return the exception for the caller to raise."""
         self.condition("ScalingActive", False, reason, message)
         return _SyncAborted(reason, message)

@@ -35,7 +35,7 @@ class MetricQuery:
 
 @dataclass(frozen=True, slots=True)
 class Measured:
-    """`status` is a MetricStatus; `name` describes the metric in messages."""
+    """The result of one metric: the replicas it proposes, its MetricStatus, and its `name` for messages."""
 
     proposal: Proposal
     status: Object
@@ -44,7 +44,11 @@ class Measured:
 
 @dataclass(frozen=True, slots=True)
 class MetricUnavailable(Exception):
-    """`why` is for the condition and for an event with `reason`; `summary` is for the message about all metrics."""
+    """A metric could not be read.
+
+    `reason` and `why` are the reason and message of the event and the condition. `summary` also names the metric, for
+    the event that reports on all metrics together.
+    """
 
     reason: str
     why: str
@@ -77,13 +81,16 @@ class MetricEvaluator:
         }
         object.__setattr__(self, "_kinds", kinds)
 
-    async def measure_all(self, asked: MetricQuery, metrics: Iterable[Object]) -> Evaluation:
-        """If a metric fails, only scaling up is allowed."""
+    async def measure_all(self, query: MetricQuery, metrics: Iterable[Object]) -> Evaluation:
+        """Read all metrics, and choose the one that asks for the most replicas.
+
+        If a metric fails, a scale-down is not chosen, because that metric might have asked for more.
+        """
         best: Measured | None = None
         failures, statuses = [], []
         for metric in metrics:
             try:
-                measured = await self.measure(asked, metric)
+                measured = await self.measure(query, metric)
             except MetricUnavailable as error:
                 failures.append(error)
                 statuses.append({"type": ""})
@@ -91,92 +98,97 @@ class MetricEvaluator:
             statuses.append(measured.status)
             if best is None or measured.proposal.replicas > best.proposal.replicas:
                 best = measured
-        if best and failures and best.proposal.replicas < asked.inputs.current:
+        if best and failures and best.proposal.replicas < query.inputs.current:
             best = None
         return Evaluation(best, failures, statuses)
 
-    async def measure(self, asked: MetricQuery, metric: Object) -> Measured:
-        """`metric` is a MetricSpec. Raises MetricUnavailable."""
+    async def measure(self, query: MetricQuery, metric: Object) -> Measured:
+        """Read the metric that a MetricSpec describes, and compute its proposal. Raises MetricUnavailable."""
         reason, read = self._kinds[metric["type"]]
         try:
-            return await read(asked, metric)
+            return await read(query, metric)
         except (NoMetrics, BadRequest) as error:
             raise MetricUnavailable(reason, str(error), f"failed to get {_summary(metric)}: {error}") from None
 
-    async def _resource(self, asked: MetricQuery, metric: Object) -> Measured:
+    async def _resource(self, query: MetricQuery, metric: Object) -> Measured:
         source = metric.get("resource") or metric["containerResource"]
         resource, container, target = source["name"], source.get("container", ""), source["target"]
         average = target.get("averageValue")
         try:
             try:
-                samples = await self.sources.of_pods(asked.namespace, asked.selector, resource, container)
+                samples = await self.sources.of_pods(query.namespace, query.selector, resource, container)
             except NoMetrics as error:
                 raise NoMetrics(f"unable to get metrics for resource {resource}: {error}") from None
             if average is not None:
-                found = by_average(asked.inputs, samples, quantity.milli(average), is_cpu=resource == "cpu")
+                proposal = by_average(query.inputs, samples, quantity.milli(average), is_cpu=resource == "cpu")
             else:
-                found = by_utilization(asked.inputs, samples, resource, target["averageUtilization"], container)
+                proposal = by_utilization(query.inputs, samples, resource, target["averageUtilization"], container)
         except NoMetrics as error:
             what = "usage" if average is not None else "utilization"
             raise NoMetrics(f"failed to get {resource} {what}: {error}") from None
-        current: Object = {"averageValue": _text(found.average, "binary" if resource == "memory" else "decimal")}
+        current: Object = {"averageValue": _text(proposal.average, "binary" if resource == "memory" else "decimal")}
         name = f"{resource} resource"
-        if found.utilization is not None:
-            current["averageUtilization"] = found.utilization
+        if proposal.utilization is not None:
+            current["averageUtilization"] = proposal.utilization
             of = "container resource" if container else "resource"
             name = f"{resource} {of} utilization (percentage of request)"
         detail = {"name": resource, "current": current} | ({"container": container} if container else {})
-        return Measured(found, _status(metric, detail), name)
+        return Measured(proposal, _status(metric, detail), name)
 
-    async def _pods(self, asked: MetricQuery, metric: Object) -> Measured:
-        wanted, target = metric["pods"]["metric"], metric["pods"]["target"]
-        name = wanted["name"]
+    async def _pods(self, query: MetricQuery, metric: Object) -> Measured:
+        identifier, target = metric["pods"]["metric"], metric["pods"]["target"]
+        name = identifier["name"]
         try:
-            samples = await self.sources.custom_of_pods(asked.namespace, asked.selector, name, _selector(wanted))
+            samples = await self.sources.custom_of_pods(query.namespace, query.selector, name, _selector(identifier))
         except NoMetrics as error:
             raise NoMetrics(f"unable to get metric {name}: {error}") from None
-        found = by_average(asked.inputs, samples, quantity.milli(target["averageValue"]))
-        detail = {"metric": wanted, "current": {"averageValue": _text(found.average)}}
-        return Measured(found, _status(metric, detail), f"pods metric {name}")
+        proposal = by_average(query.inputs, samples, quantity.milli(target["averageValue"]))
+        detail = {"metric": identifier, "current": {"averageValue": _text(proposal.average)}}
+        return Measured(proposal, _status(metric, detail), f"pods metric {name}")
 
-    async def _object(self, asked: MetricQuery, metric: Object) -> Measured:
-        wanted, thing = metric["object"]["metric"], metric["object"]["describedObject"]
-        group = thing.get("apiVersion", "").rpartition("/")[0]
-        name, kind = wanted["name"], thing["kind"]
+    async def _object(self, query: MetricQuery, metric: Object) -> Measured:
+        identifier, described = metric["object"]["metric"], metric["object"]["describedObject"]
+        group = described.get("apiVersion", "").rpartition("/")[0]
+        name, kind = identifier["name"], described["kind"]
         try:
             resource = self.find_kind(group, kind)
             if resource is None:
                 why = f'no matches for kind "{kind}" in group "{group}"'
                 raise NoMetrics(f"unable to fetch metrics from custom metrics API: {why}")
             value = await self.sources.custom_of_object(
-                asked.namespace, resource.qualified_name, thing["name"], name, _selector(wanted)
+                query.namespace, resource.qualified_name, described["name"], name, _selector(identifier)
             )
         except NoMetrics as error:
-            where = f"on {kind} {asked.namespace}/{thing['name']}"
+            where = f"on {kind} {query.namespace}/{described['name']}"
             raise NoMetrics(f"unable to get metric {name}: {error} {where}") from None
-        found, current = _shared(asked, metric["object"]["target"], value)
-        detail = {"metric": wanted, "describedObject": thing, "current": current}
-        title = f"{kind} metric {name}" if "value" in current else _external_name(wanted)
-        return Measured(found, _status(metric, detail), title)
+        proposal, current = _shared(query, metric["object"]["target"], value)
+        detail = {"metric": identifier, "describedObject": described, "current": current}
+        title = f"{kind} metric {name}" if "value" in current else _external_name(identifier)
+        return Measured(proposal, _status(metric, detail), title)
 
-    async def _external(self, asked: MetricQuery, metric: Object) -> Measured:
-        wanted = metric["external"]["metric"]
+    async def _external(self, query: MetricQuery, metric: Object) -> Measured:
+        identifier = metric["external"]["metric"]
         try:
-            value = await self.sources.external(asked.namespace, wanted["name"], _selector(wanted))
+            value = await self.sources.external(query.namespace, identifier["name"], _selector(identifier))
         except NoMetrics as error:
-            what = f"{asked.namespace}/{wanted['name']}/{_go_selector(wanted)}"
+            what = f"{query.namespace}/{identifier['name']}/{_go_selector(identifier)}"
             raise NoMetrics(f"unable to get external metric {what}: {error}") from None
-        found, current = _shared(asked, metric["external"]["target"], value)
-        return Measured(found, _status(metric, {"metric": wanted, "current": current}), _external_name(wanted))
+        proposal, current = _shared(query, metric["external"]["target"], value)
+        detail = {"metric": identifier, "current": current}
+        return Measured(proposal, _status(metric, detail), _external_name(identifier))
 
 
-def _shared(asked: MetricQuery, target: Object, value: int) -> tuple[Proposal, Object]:
-    """A value for all replicas together: compared with the target per pod, or as a whole."""
+def _shared(query: MetricQuery, target: Object, value: int) -> tuple[Proposal, Object]:
+    """Return the proposal and the MetricValueStatus for an Object or External metric.
+
+    Such a metric has one `value` for the whole workload. It is divided among the pods if the target is an
+    `averageValue`.
+    """
     if target.get("averageValue") is not None:
-        found = by_value_per_pod(asked.inputs, value, quantity.milli(target["averageValue"]), asked.running)
-        return found, {"averageValue": _text(found.average)}
-    found = by_value(asked.inputs, value, quantity.milli(target["value"]))
-    return found, {"value": _text(found.average)}
+        proposal = by_value_per_pod(query.inputs, value, quantity.milli(target["averageValue"]), query.running)
+        return proposal, {"averageValue": _text(proposal.average)}
+    proposal = by_value(query.inputs, value, quantity.milli(target["value"]))
+    return proposal, {"value": _text(proposal.average)}
 
 
 def _status(metric: Object, detail: Object) -> Object:
@@ -188,8 +200,8 @@ def _text(milli: int, family: str = "decimal") -> str:
     return quantity.from_milli(milli, family)
 
 
-def _selector(wanted: Object) -> str:
-    return str(from_label_selector(wanted.get("selector")))
+def _selector(identifier: Object) -> str:
+    return str(from_label_selector(identifier.get("selector")))
 
 
 def _summary(metric: Object) -> str:
@@ -204,13 +216,13 @@ def _summary(metric: Object) -> str:
     return f"{metric['type'].lower()} metric value"
 
 
-def _external_name(wanted: Object) -> str:
-    return f"external metric {wanted['name']}({_go_selector(wanted)})"
+def _external_name(identifier: Object) -> str:
+    return f"external metric {identifier['name']}({_go_selector(identifier)})"
 
 
-def _go_selector(wanted: Object) -> str:
-    """A LabelSelector as Go prints it: people search for these messages."""
-    selector = wanted.get("selector")
+def _go_selector(identifier: Object) -> str:
+    """Format a metric's LabelSelector as Go prints it, so that messages equal upstream's, which people search for."""
+    selector = identifier.get("selector")
     if selector is None:
         return "nil"
     labels = "".join(f"{key}: {value}," for key, value in sorted((selector.get("matchLabels") or {}).items()))

@@ -56,8 +56,8 @@ class TargetPod:
         "is_pending",
         "is_ready",
         "name",
+        "ready_changed_s",
         "started_s",
-        "turned_s",
     )
 
     def __init__(self, pod: Object) -> None:
@@ -68,14 +68,17 @@ class TargetPod:
         self.is_ready = phase(pod) == "Running" and is_ready(pod)
         ready, start = condition_of(pod, "Ready"), status_of(pod).get("startTime")
         self.is_down = ready is None or not start or ready["status"] == "False"
-        self.started_s = self.turned_s = math.inf
+        self.started_s = self.ready_changed_s = math.inf
         """When it started, and when its readiness last changed; infinity for a pod that has not reported both."""
         if ready is not None and start:
             self.started_s = parse_timestamp(start)
-            self.turned_s = parse_timestamp(ready.get("lastTransitionTime") or start)
+            self.ready_changed_s = parse_timestamp(ready.get("lastTransitionTime") or start)
 
     def requested(self, resource: str, container: str) -> int:
-        """Raises NoMetrics."""
+        """Return the container's request for a resource, or the whole pod's if `container` is empty.
+
+        Raises NoMetrics if a request is missing.
+        """
         if (found := self._requests.get((resource, container))) is None:
             found = self._requests[resource, container] = _requested(self._pod, resource, container)
         return found
@@ -104,7 +107,7 @@ class Proposal:
 def by_utilization(
     inputs: ReplicaInputs, samples: Samples, resource: str, percent: int, container: str = ""
 ) -> Proposal:
-    """Keep usage at `percent` of the requests. Raises NoMetrics."""
+    """Propose the number of replicas at which the pods would use `percent` of their requests. Raises NoMetrics."""
     used, unready, missing = _grouped(inputs, samples, is_cpu=resource == "cpu")
     requests = {pod.name: pod.requested(resource, container) for pod in inputs.pods}
 
@@ -114,14 +117,14 @@ def by_utilization(
             raise NoMetrics("no metrics returned matched known pods")
         return sum(values.values()) * 100 // total
 
-    now = utilization(used)
+    current_utilization = utilization(used)
     unknown = {name: requests[name] * max(100, percent) // 100 for name in missing}
     replicas = _size(inputs, used, unready, unknown, lambda values: utilization(values) / percent)
-    return Proposal(replicas, sum(used.values()) // len(used), now)
+    return Proposal(replicas, sum(used.values()) // len(used), current_utilization)
 
 
 def by_average(inputs: ReplicaInputs, samples: Samples, target: int, *, is_cpu: bool = False) -> Proposal:
-    """Keep the average usage at `target`. Raises NoMetrics."""
+    """Propose the number of replicas at which the average usage of a pod would be `target`. Raises NoMetrics."""
     used, unready, missing = _grouped(inputs, samples, is_cpu=is_cpu)
 
     def average(values: Mapping[str, int]) -> int:
@@ -132,7 +135,7 @@ def by_average(inputs: ReplicaInputs, samples: Samples, target: int, *, is_cpu: 
 
 
 def by_value(inputs: ReplicaInputs, value: int, target: int) -> Proposal:
-    """Keep at `target` a value that is assumed to be proportional to the number of replicas. Raises NoMetrics."""
+    """Propose the number of ready pods, multiplied by `value / target`. Raises NoMetrics."""
     ratio = value / target
     if inputs.current and inputs.tolerances.hold(ratio):
         return Proposal(inputs.current, value)
@@ -143,7 +146,10 @@ def by_value(inputs: ReplicaInputs, value: int, target: int) -> Proposal:
 
 
 def by_value_per_pod(inputs: ReplicaInputs, value: int, target: int, running: int) -> Proposal:
-    """Keep at `target` each replica's share of a value that the `running` replicas have together."""
+    """Propose the number of replicas at which `value`, divided among them, would be `target` for each.
+
+    `running` is the present number of replicas.
+    """
     replicas = running
     if not running or not inputs.tolerances.hold(value / (target * running)):
         replicas = _ceil(value / target)
@@ -157,20 +163,26 @@ def _size(
     unknown: Mapping[str, int],
     ratio_of: Callable[[Mapping[str, int]], float],
 ) -> int:
-    """`unknown` is the assumed usage of pods without metrics when the others ask for fewer replicas."""
-    ratio, hold = ratio_of(used), inputs.tolerances.hold
+    """Return the number of replicas that brings the usage to its target.
+
+    `used` has the usage of each measured pod, and `ratio_of` divides such usages by the target. The other pods get
+    assumed values that dampen the change. In a scale-up, the `unready` pods and those without metrics count as idle. In
+    a scale-down, the pods without metrics count with their values in `unknown`.
+    """
+    ratio, is_within_tolerance = ratio_of(used), inputs.tolerances.hold
     idle = dict.fromkeys(unready, 0) if ratio > 1 else {}
     if not idle and not unknown:
-        return inputs.current if hold(ratio) else _ceil(ratio * len(used))
+        return inputs.current if is_within_tolerance(ratio) else _ceil(ratio * len(used))
     filled = {**used, **idle}
     if ratio != 1:
         filled |= unknown if ratio < 1 else dict.fromkeys(unknown, 0)
-    new = ratio_of(filled)
-    if hold(new) or ratio < 1 < new or new < 1 < ratio:
+    new_ratio = ratio_of(filled)
+    is_reversed = ratio < 1 < new_ratio or new_ratio < 1 < ratio
+    if is_within_tolerance(new_ratio) or is_reversed:
         return inputs.current
-    replicas = _ceil(new * len(filled))
-    turned = replicas > inputs.current if new < 1 else replicas < inputs.current
-    return inputs.current if turned else replicas
+    replicas = _ceil(new_ratio * len(filled))
+    is_wrong_direction = replicas > inputs.current if new_ratio < 1 else replicas < inputs.current
+    return inputs.current if is_wrong_direction else replicas
 
 
 def _grouped(inputs: ReplicaInputs, samples: Samples, *, is_cpu: bool) -> tuple[dict[str, int], list[str], list[str]]:
@@ -197,19 +209,24 @@ def _grouped(inputs: ReplicaInputs, samples: Samples, *, is_cpu: bool) -> tuple[
 
 
 def _is_starting(pod: TargetPod, sample: Sample, inputs: ReplicaInputs) -> bool:
+    """Whether a pod's CPU sample must be ignored, because it may show the pod's startup instead of its load.
+
+    Soon after the start, that is so unless the pod was ready during the whole sample. Later, it is so only if the pod
+    has never been ready.
+    """
     if inputs.now_s < pod.started_s + inputs.starting.cpu_s:
-        return pod.is_down or sample.at_s < pod.turned_s + sample.window_s
-    return pod.is_down and pod.turned_s < pod.started_s + inputs.starting.first_ready_s
+        return pod.is_down or sample.at_s < pod.ready_changed_s + sample.window_s
+    return pod.is_down and pod.ready_changed_s < pod.started_s + inputs.starting.first_ready_s
 
 
 def _requested(pod: Object, resource: str, container: str) -> int:
     """The request of one container or of the whole pod: its own, or the sum of its containers'. Raises NoMetrics."""
     spec = pod["spec"]
-    whole = ((spec.get("resources") or {}).get("requests") or {}) if not container else {}
-    if resource in whole:
-        return quantity.milli(whole[resource])
-    beside = [c for c in spec.get("initContainers") or () if is_sidecar(c)]
-    containers = [c for c in (*spec["containers"], *beside) if container in ("", c["name"])]
+    pod_level = ((spec.get("resources") or {}).get("requests") or {}) if not container else {}
+    if resource in pod_level:
+        return quantity.milli(pod_level[resource])
+    sidecars = [c for c in spec.get("initContainers") or () if is_sidecar(c)]
+    containers = [c for c in (*spec["containers"], *sidecars) if container in ("", c["name"])]
     if container and not containers:
         raise NoMetrics(f"container {container} not found in Pod {name_of(pod)}")
     total = 0

@@ -86,7 +86,10 @@ class MetricSources:
     async def custom_of_object(
         self, namespace: str, resource: str, object_name: str, name: str, metric_selector: str
     ) -> int:
-        """A metric that describes one object. `resource` is `plural.group`; a namespace describes itself."""
+        """Read the custom metric `name` of one object, whose `resource` is given as `plural.group`.
+
+        For the resource "namespaces", the metric is that of `namespace` itself.
+        """
         of = "metrics" if resource == "namespaces" else f"{resource}/{quote(object_name, safe='')}"
         path = f"namespaces/{namespace}/{of}/{quote(name, safe='')}"
         items = await self._custom(path, metricLabelSelector=metric_selector)
@@ -153,6 +156,7 @@ def _why(status: int, body: bytes, subject: str) -> str:
 
 def _subject(path: str) -> str:
     """The requested object as upstream's client names it: `pods.metrics.k8s.io`, followed by the object's name."""
-    _, _, group, _, *rest = f"{path}////".split("/")
-    kind, name = ([*rest, "", "", "", ""])[2:4]
+    # The path is /apis/GROUP/VERSION/namespaces/NAMESPACE/KIND/NAME. The padding makes missing segments empty.
+    segments = path.split("/") + [""] * 8
+    group, kind, name = segments[2], segments[6], segments[7]
     return f"{kind}.{group}{f' {unquote(name)}' if name else ''}" if kind else path

@@ -54,7 +54,7 @@ class CronJobController(Controller):
         if read is not None and not is_deleting(cronjob) and not cronjob["spec"].get("suspend"):
             schedule, zone = read
             if is_changed:
-                # The change itself starts nothing, even if the new schedule has moments that were missed.
+                # Only set the timer: the change itself starts no Job, even if the new schedule has missed times.
                 again_s = plan(cronjob, (), schedule, zone, self.clock.now()).again_s
             if again_s is None:
                 again_s = await self._start_due(cronjob, jobs, schedule, zone)
@@ -63,10 +63,12 @@ class CronJobController(Controller):
         return again_s
 
     def _has_changed_schedule(self, key: ObjectKey, cronjob: Object) -> bool:
+        """Record the CronJob's schedule and time zone, and return whether they have changed since the last call."""
         seen = (uid_of(cronjob), cronjob["spec"]["schedule"], cronjob["spec"].get("timeZone") or "")
         known = self._schedules.get(key, seen)
         self._schedules[key] = seen
-        return known != seen and known[0] == seen[0]
+        is_same_cronjob = known[0] == uid_of(cronjob)
+        return is_same_cronjob and known != seen
 
     def _read_schedule(self, cronjob: Object) -> tuple[Schedule, ZoneInfo] | None:
         """The CronJob's schedule and time zone; None, with an event, if either is invalid."""
@@ -84,7 +86,10 @@ class CronJobController(Controller):
             return None
 
     async def _note_ended(self, cronjob: Object, jobs: list[Object]) -> Object:
-        """Reduce `status.active` to running Jobs, and record the last success."""
+        """Remove finished and missing Jobs from `status.active`, and set `lastSuccessfulTime`.
+
+        Returns the new CronJob.
+        """
         by_uid = {uid_of(job): job for job in jobs}
         await self._report_unexpected(cronjob, jobs)
         status = dict(status_of(cronjob))
@@ -171,4 +176,5 @@ def _active_uids(cronjob: Object) -> set[str]:
 
 
 def _trimmed(status: Object) -> Object:
+    """Return the status without `active` if that list is empty."""
     return {key: value for key, value in status.items() if value or key != "active"}

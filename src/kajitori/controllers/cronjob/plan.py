@@ -30,10 +30,14 @@ class Plan:
 
 
 def plan(cronjob: Object, active: Sequence[Object], schedule: Schedule, zone: ZoneInfo, now_s: float) -> Plan:
-    """`active` are the running Jobs of this CronJob."""
+    """Decide whether to start a Job now, which running Jobs to delete for it, and when to check again.
+
+    `active` are the running Jobs of this CronJob.
+    """
     result = Plan()
     scheduled_s, missed = due(cronjob, schedule, zone, now_s)
-    past_s = now_s if isinstance(schedule, CronSchedule) else scheduled_s or _last_s(cronjob)
+    # An interval (`@every 1h`) counts from the last scheduled time, not from now.
+    past_s = now_s if isinstance(schedule, CronSchedule) else (scheduled_s or _last_s(cronjob))
     upcoming_s = next_after(schedule, past_s, zone)
     if upcoming_s is None:
         # Such a schedule is well-formed, but its day (the 31st of February) never comes.
@@ -65,15 +69,16 @@ def plan(cronjob: Object, active: Sequence[Object], schedule: Schedule, zone: Zo
 
 
 def _last_s(cronjob: Object) -> float:
-    """The moment after which starts are due."""
+    """Return the last time for which a Job was scheduled; before the first Job, the CronJob's creation time."""
     return parse_timestamp(status_of(cronjob).get("lastScheduleTime") or cronjob["metadata"]["creationTimestamp"])
 
 
 def due(cronjob: Object, schedule: Schedule, zone: ZoneInfo, now_s: float) -> tuple[float | None, int]:
-    """The latest scheduled moment without a Job, and the number of such moments.
+    """Return the latest scheduled time that has passed without a Job, or None, and the number of such times.
 
-    As upstream does, take the span between the first two moments for the usual one. A schedule that rests longer than
-    that, such as `0 9-17 * * *` at night, has then nothing due.
+    The number is an estimate, as upstream's is: the interval between the first two times is taken for all. The search
+    for the latest time covers only the last two such intervals, so during a longer gap, as `0 9-17 * * *` has at night,
+    it finds none.
     """
     since_s = _last_s(cronjob)
     if isinstance(schedule, Interval):
@@ -91,14 +96,14 @@ def due(cronjob: Object, schedule: Schedule, zone: ZoneInfo, now_s: float) -> tu
         return first_s, 1
     span_s = second_s - first_s
     missed = int((now_s - first_s) // span_s) + 1
-    found_s, moment_s = None, next_after(schedule, first_s + (missed - 2) * span_s, zone)
+    latest_s, moment_s = None, next_after(schedule, first_s + (missed - 2) * span_s, zone)
     while moment_s is not None and moment_s <= now_s:
-        found_s, moment_s = moment_s, next_after(schedule, moment_s, zone)
-    return found_s, missed
+        latest_s, moment_s = moment_s, next_after(schedule, moment_s, zone)
+    return latest_s, missed
 
 
 def job_name(cronjob: Object, scheduled_s: float) -> str:
-    """The name is derived from the scheduled minute, so that the same moment can never start two Jobs."""
+    """Return the Job's name. It contains the scheduled minute, so that one scheduled time cannot start two Jobs."""
     return f"{name_of(cronjob)}-{int(scheduled_s) // 60}"
 
 
@@ -127,9 +132,9 @@ def surplus_history(cronjob: Object, jobs: Iterable[Object]) -> list[Object]:
     finished = list(jobs)
     for condition, limit_name in (("Complete", "successfulJobsHistoryLimit"), ("Failed", "failedJobsHistoryLimit")):
         limit = cronjob["spec"].get(limit_name)
-        mine = sorted((j for j in finished if condition_is(j, condition)), key=_started)
-        if limit is not None and len(mine) > limit:
-            surplus += mine[: len(mine) - limit]
+        matching = sorted((j for j in finished if condition_is(j, condition)), key=_started)
+        if limit is not None and len(matching) > limit:
+            surplus += matching[: len(matching) - limit]
     return surplus
 
 

@@ -42,7 +42,10 @@ def _clocks_go_back(moment_s: float, zone: ZoneInfo) -> bool:
 
 
 def _next_minute(schedule: CronSchedule, moment_s: float, zone: ZoneInfo) -> float | None:
-    """The first matching minute in real time, so that a repeated hour is searched twice."""
+    """Return the first minute in the next three hours that matches the schedule, or None.
+
+    It steps through epoch seconds, so an hour that repeats when the clocks go back is searched twice.
+    """
     first_s = (int(moment_s) // _MINUTE_S + 1) * _MINUTE_S
     for minute_s in range(first_s, first_s + _LOOK_AHEAD_S, _MINUTE_S):
         if schedule.matches(datetime.fromtimestamp(minute_s, zone)):

@@ -30,7 +30,11 @@ CALM_AFTER_S = 1800.0
 
 @dataclass(frozen=True, slots=True)
 class Failures:
-    """The number of failures on a node, the time until which the last failed pod stays, and its set's generation."""
+    """The backoff of one DaemonSet on one node.
+
+    Its pods have failed there `count` times, and a failed pod is not replaced before `until_s`. The backoff holds only
+    for this `generation` of the DaemonSet.
+    """
 
     count: int
     until_s: float
@@ -67,7 +71,7 @@ class DaemonSetController(Controller):
         return self.nodes.get(ObjectKey("", name))
 
     def _note_node(self, node: Object) -> list[ObjectKey]:
-        """Have every DaemonSet read a changed node again. Returns their keys."""
+        """Mark a node as changed in the summary of every DaemonSet, and return the keys of all DaemonSets."""
         keys = [key_of(daemonset) for daemonset in self.sets.list()]
         for key in keys:
             if pods := self.pods.peek(key):
@@ -86,13 +90,13 @@ class DaemonSetController(Controller):
         revision, collisions = await self.history.current(daemonset, selector)
         if await self._merge_revisions(daemonset, revision, pods):
             return 0.0
-        digest, resting = pod_hash(revision), self._nodes_in_backoff(key, daemonset)
-        pods = self._evaluate(daemonset, digest)
-        todo = plan(daemonset, pods, self.clock.now(), resting)
+        revision_hash, backoff_s_by_node = pod_hash(revision), self._nodes_in_backoff(key, daemonset)
+        pods = self._evaluate(daemonset, revision_hash)
+        todo = plan(daemonset, pods, self.clock.now(), backoff_s_by_node)
         self._note_ended(key, daemonset, todo.ended)
-        error = await self._carry_out(daemonset, todo.create, todo.delete, digest)
-        pods = self._evaluate(daemonset, digest)
-        waits = [*resting.values(), self.pods.next_available_s(key)]
+        error = await self._carry_out(daemonset, todo.create, todo.delete, revision_hash)
+        pods = self._evaluate(daemonset, revision_hash)
+        waits = [*backoff_s_by_node.values(), self.pods.next_available_s(key)]
         await self.writes.update_status(DAEMON_SET, daemonset, next_status(daemonset, pods, collisions))
         if error is not None:
             raise error
@@ -101,7 +105,7 @@ class DaemonSetController(Controller):
         return min((wait for wait in waits if wait is not None), default=None)
 
     def _evaluate(self, daemonset: Object, digest: str) -> DaemonPods:
-        """The summary of the pods and nodes as they are in the cache now."""
+        """Return the up-to-date summary of the DaemonSet's pods and nodes. `digest` is the current revision's hash."""
         pods = self.pods.of(daemonset)
         pods.evaluate(digest, self.clock.now())
         return pods
@@ -111,14 +115,16 @@ class DaemonSetController(Controller):
 
         The pods of the others get its hash, so that they do not count as outdated. Returns whether there were any.
         """
-        doubles = [r for r in self.history.of(daemonset) if name_of(r) != name_of(kept) and r["data"] == kept["data"]]
-        hashes = {pod_hash(revision) for revision in doubles}
+        duplicates = [
+            r for r in self.history.of(daemonset) if name_of(r) != name_of(kept) and r["data"] == kept["data"]
+        ]
+        hashes = {pod_hash(revision) for revision in duplicates}
         patch = {"metadata": {"labels": {LABEL_CONTROLLER_REVISION_HASH: pod_hash(kept)}}}
         for name in pods.revisions.select(lambda digest: digest in hashes):
             await self.writes.patch(POD, pods.pod(name), patch)
-        for revision in doubles:
+        for revision in duplicates:
             await self.writes.delete(CONTROLLER_REVISION, revision)
-        return bool(doubles)
+        return bool(duplicates)
 
     def _nodes_in_backoff(self, key: ObjectKey, daemonset: Object) -> dict[str, float]:
         """Nodes where a failed pod is kept for now, with the seconds left. A change of the set ends every wait."""
@@ -148,7 +154,10 @@ class DaemonSetController(Controller):
     async def _carry_out(
         self, daemonset: Object, create: list[str], delete: list[Object], digest: str
     ) -> Exception | None:
-        """Create a pod on each node in `create`, and delete the others. Returns the first error."""
+        """Create a pod on each node in `create`, and delete the pods in `delete`.
+
+        Returns an error if a write failed. `digest` is the revision hash for the new pods.
+        """
         labels = {LABEL_CONTROLLER_REVISION_HASH: digest}
         generation = annotations_of(daemonset).get(GENERATION_ANNOTATION)
         if generation:

@@ -29,7 +29,7 @@ class PodState(NamedTuple):
 
 
 class NodeState(NamedTuple):
-    """All that an update and the status read from one node."""
+    """The facts about one node that the rolling update and the DaemonSet's status need."""
 
     exists: bool
     is_wanted: bool
@@ -93,24 +93,27 @@ class DaemonPods:
         self.changed_nodes.clear()
 
     def old_pod(self, node: str) -> Object:
-        """The pod of a node whose state has an `old` one."""
+        """Return the node's first pod that has an old revision and is not being deleted. The node must have one."""
         return next(pod for pod in self._pods_on(node) if not is_deleting(pod) and not self._is_current(pod))
 
     def care_for(self, name: str, now_s: float, *, is_resting: bool = False) -> Plan:
-        """The pods that a node must get or lose, regardless of any update. While it `is_resting`, a failed pod is kept,
-        because a replacement would fail as fast."""
+        """Return the pods to create and delete on the node `name`, apart from those of a rolling update.
+
+        `is_resting` means that the node is in backoff after a failure. A failed pod is then kept, because its
+        replacement would fail as fast.
+        """
         node, pods = self._find_node(name), self._pods_on(name)
-        staying = [pod for pod in pods if not is_deleting(pod)]
+        not_deleting = [pod for pod in pods if not is_deleting(pod)]
         if node is None:
             # A pod that was never bound would wait for ever. The pod garbage collector deletes the others.
-            return Plan(delete=[pod for pod in staying if not node_name(pod)])
+            return Plan(delete=[pod for pod in not_deleting if not node_name(pod)])
         may_start, may_stay = fit(self._daemonset["spec"]["template"], node)
         if not may_stay:
-            return Plan(delete=staying)
-        ended = [pod for pod in staying if is_terminal(pod) and (phase(pod) == "Succeeded" or not is_resting)]
-        running = [pod for pod in staying if not is_terminal(pod)]
+            return Plan(delete=not_deleting)
+        ended = [pod for pod in not_deleting if is_terminal(pod) and (phase(pod) == "Succeeded" or not is_resting)]
+        running = [pod for pod in not_deleting if not is_terminal(pod)]
         # While an old pod terminates, a new one may start only if the update allows two pods on a node.
-        has_room = not pods or (not staying and surges(self._daemonset))
+        has_room = not pods or (not not_deleting and surges(self._daemonset))
         return Plan(
             create=[name] if may_start and has_room else [],
             delete=ended + self._superfluous(running, now_s),
@@ -118,7 +121,11 @@ class DaemonPods:
         )
 
     def _superfluous(self, running: list[Object], now_s: float) -> list[Object]:
-        """The surplus pods of a node. Only a surge allows two: an old pod that serves, until the new one does."""
+        """Return those of a node's `running` pods that must be deleted because there are too many.
+
+        A node keeps one pod. With `maxSurge`, it keeps a ready old pod beside the new one, until the new one is
+        available.
+        """
         if len(running) < 2 or not surges(self._daemonset):
             return running[1:]
         new = [pod for pod in running if self._is_current(pod)]
@@ -131,14 +138,14 @@ class DaemonPods:
         """The state of a node, from the node and its pods as they are now."""
         node, pods, care = self._find_node(name), self._pods_on(name), self.care_for(name, now_s)
         states = [PodState(self._is_current(pod), is_ready(pod), self._is_available(pod, now_s)) for pod in pods]
-        staying = [state for pod, state in zip(pods, states, strict=True) if not is_deleting(pod)]
+        not_deleting = [state for pod, state in zip(pods, states, strict=True) if not is_deleting(pod)]
         return NodeState(
             exists=node is not None,
             is_wanted=node is not None and fit(self._daemonset["spec"]["template"], node).may_start,
             needs_care=bool(care.create or care.delete),
             first=states[0] if states else None,
-            new=next((state for state in staying if state.is_current), None),
-            old=next((state for state in staying if not state.is_current), None),
+            new=next((state for state in not_deleting if state.is_current), None),
+            old=next((state for state in not_deleting if not state.is_current), None),
         )
 
     def _pods_on(self, node: str) -> list[Object]:

@@ -11,9 +11,10 @@ WRITES_PER_ROUND_MAX = 250
 
 
 def plan(daemonset: Object, pods: DaemonPods, now_s: float, resting: Collection[str] = ()) -> Plan:
-    """The pods to create and delete. Every node gets its pod first; an update continues only when none is missing.
+    """Return the pods to create and delete.
 
-    On `resting` nodes (by name) a failed pod is kept for now.
+    A rolling update proceeds only when no node lacks a pod or has one too many. `resting` names the nodes that are in
+    backoff, where a failed pod is not replaced yet.
     """
     result = Plan()
     for name in pods.nodes.select(lambda node: node.needs_care):
@@ -31,39 +32,46 @@ def plan(daemonset: Object, pods: DaemonPods, now_s: float, resting: Collection[
 
 
 def _roll_in_place(pods: DaemonPods, unavailable_max: int) -> Plan:
-    """Delete old pods, as long as enough nodes have an available pod."""
+    """Plan a step of a rolling update without surge: delete old pods, so that the next round replaces them.
+
+    An available pod is deleted only while fewer than `unavailable_max` nodes lack an available pod.
+    """
 
     def is_unavailable(node: NodeState) -> bool:
         takes_part = node.is_wanted or (node.exists and node.first is not None)
-        return takes_part and not _serves(node.new or node.old)
+        return takes_part and not _is_available(node.new or node.old)
 
     # Replacing a pod that does not serve costs nothing.
-    names = pods.nodes.select(lambda node: _is_outdated(node) and not _serves(node.old))
+    names = pods.nodes.select(lambda node: _is_outdated(node) and not _is_available(node.old))
     room = unavailable_max - pods.nodes.count(is_unavailable)
     if room > 0:
-        names += pods.nodes.select(lambda node: _is_outdated(node) and _serves(node.old))[:room]
+        names += pods.nodes.select(lambda node: _is_outdated(node) and _is_available(node.old))[:room]
     return Plan(delete=[pods.old_pod(name) for name in names])
 
 
 def _roll_with_surge(pods: DaemonPods, surge_max: int) -> Plan:
-    """Start new pods beside old ones. On unwanted nodes, old pods are deleted when enough others serve."""
+    """Plan a step of a rolling update with `maxSurge`: create new pods beside the old ones.
+
+    At most `surge_max` nodes run both, but an unavailable old pod gets its successor at once. On nodes that should no
+    longer have a pod, old pods are deleted as far as the desired number stays available.
+    """
     nodes = pods.nodes
 
     def outdated(*, wanted: bool, serving: bool) -> list[str]:
         return nodes.select(
-            lambda node: _is_outdated(node) and (node.is_wanted, _serves(node.old)) == (wanted, serving)
+            lambda node: _is_outdated(node) and (node.is_wanted, _is_available(node.old)) == (wanted, serving)
         )
 
     create = outdated(wanted=True, serving=False)
     room = surge_max - nodes.count(lambda node: node.exists and node.new is not None and node.old is not None)
     if room > 0:
         create += outdated(wanted=True, serving=True)[:room]
-    vacate = outdated(wanted=False, serving=False)
-    serving = nodes.count(lambda node: node.exists and _serves(node.old or node.new))
+    delete_on = outdated(wanted=False, serving=False)
+    serving = nodes.count(lambda node: node.exists and _is_available(node.old or node.new))
     spare = serving - nodes.count(lambda node: node.is_wanted)
     if spare > 0:
-        vacate += outdated(wanted=False, serving=True)[:spare]
-    return Plan(create=create, delete=[pods.old_pod(name) for name in vacate])
+        delete_on += outdated(wanted=False, serving=True)[:spare]
+    return Plan(create=create, delete=[pods.old_pod(name) for name in delete_on])
 
 
 def _is_outdated(node: NodeState) -> bool:
@@ -71,15 +79,19 @@ def _is_outdated(node: NodeState) -> bool:
     return node.exists and node.old is not None and node.new is None
 
 
-def _serves(pod: PodState | None) -> bool:
+def _is_available(pod: PodState | None) -> bool:
     return pod is not None and pod.is_available
 
 
 def next_status(daemonset: Object, pods: DaemonPods, collisions: int | None) -> Object:
-    """The status, which counts nodes."""
+    """Return the DaemonSet's new status.
+
+    Each number counts nodes, not pods: a node with two pods counts once, by the state of its `first` pod. `collisions`
+    becomes `collisionCount`.
+    """
     count = pods.nodes.count
     desired = count(lambda node: node.is_wanted)
-    available = count(lambda node: node.is_wanted and _serves(node.first))
+    available = count(lambda node: node.is_wanted and _is_available(node.first))
     status: Object = {
         "currentNumberScheduled": count(lambda node: node.is_wanted and node.first),
         "numberMisscheduled": count(lambda node: node.exists and not node.is_wanted and node.first),

@@ -150,7 +150,10 @@ class DeploymentController(Controller):
     async def _ensure_new_replica_set(
         self, deployment: Object, sets: list[Object]
     ) -> tuple[Object, Object, list[Object]]:
-        """The updated Deployment, the set of its current template, which is created if necessary, and the old sets."""
+        """Create the ReplicaSet of the current template, unless it exists.
+
+        Returns the Deployment with its new revision, that ReplicaSet, and the old ReplicaSets.
+        """
         new, old = revisions.split(deployment, sets)
         if new is None:
             return await self._create_new(deployment, old)
@@ -158,7 +161,11 @@ class DeploymentController(Controller):
         return deployment, new, old
 
     async def _annotate(self, deployment: Object, new: Object, old: Sequence[Object]) -> tuple[Object, Object]:
-        """Update the current set's revision, history and minReadySeconds, and the Deployment's revision."""
+        """Update the annotations and `minReadySeconds` of `new`, the ReplicaSet of the current template.
+
+        Returns the Deployment and the ReplicaSet. The Deployment's new revision and condition are not stored yet;
+        `_sync_status` writes them.
+        """
         annotations = revisions.annotations_for(deployment, new, revisions.next_revision(old))
         min_ready_s = deployment["spec"].get("minReadySeconds") or 0
         is_unreported = _is_creation_unreported(deployment, new)
@@ -174,7 +181,10 @@ class DeploymentController(Controller):
         return self._with_revision(deployment, annotations[ANNOTATION_REVISION], status), new
 
     def _with_revision(self, deployment: Object, revision: str, status: Object) -> Object:
-        """The Deployment as `_sync_status` will write it: one write stores the revision and the round's status."""
+        """Return a copy of the Deployment with this revision annotation and status.
+
+        Nothing is written here: `_sync_status` later stores both in one request.
+        """
         annotations = {**annotations_of(deployment), ANNOTATION_REVISION: revision}
         return {**deployment, "metadata": {**deployment["metadata"], "annotations": annotations}, "status": status}
 
@@ -186,7 +196,7 @@ class DeploymentController(Controller):
         try:
             new = await self.writes.create(REPLICA_SET, wanted)
         except AlreadyExists:
-            new = await self._adopt_or_dodge(deployment, wanted)
+            new = await self._resolve_name_conflict(deployment, wanted)
         except Exception as error:
             if not is_namespace_terminating(error):
                 await self._report_failed_create(deployment, wanted, error)
@@ -216,8 +226,12 @@ class DeploymentController(Controller):
         self.events.event(deployment, "Warning", "ReplicaSetTemplateChanged", message)
         return await self.writes.patch(REPLICA_SET, new, revisions.source_patch(deployment))
 
-    async def _adopt_or_dodge(self, deployment: Object, wanted: Object) -> Object:
-        """Return the existing set of that name if it is ours with this template; otherwise count a hash collision."""
+    async def _resolve_name_conflict(self, deployment: Object, wanted: Object) -> Object:
+        """Handle a ReplicaSet that already has the `wanted` name: return it if it is ours and has the current template.
+
+        Otherwise the hashes collide. Then increase `collisionCount` and raise AlreadyExists, so that the retry uses
+        another name.
+        """
         key = key_of(wanted)
         present = await self.client.get(REPLICA_SET, key.name, key.namespace)
         owner = controller_of(present)
@@ -240,7 +254,10 @@ class DeploymentController(Controller):
     async def _scale_replica_sets(
         self, deployment: Object, resizes: Iterable[Resize], also: Iterable[Object] = ()
     ) -> None:
-        """Resize the sets, and record the Deployment's size on each, so that its next change is recognised."""
+        """Resize ReplicaSets, and annotate each with the Deployment's size, so that a later change of it is recognised.
+
+        The sets in `also` keep their size, but get the annotations too if they have replicas.
+        """
         wanted = revisions.replicas_annotations(deployment)
         touched = {name_of(resize.replica_set): resize for resize in resizes}
         for rs in also:
@@ -280,7 +297,11 @@ class DeploymentController(Controller):
 
 
 def _is_creation_unreported(deployment: Object, new: Object) -> bool:
-    """Whether a fault came between the creation of the set and the status write that starts the progress deadline."""
+    """Whether the ReplicaSet `new` was created, but the Deployment's status does not say so yet.
+
+    That happens if the controller failed between the two writes. The missing write is the one that starts the progress
+    deadline.
+    """
     reason = (condition_of(deployment, "Progressing") or {}).get("reason")
     is_newer = 0 < revisions.revision_of(deployment) < revisions.revision_of(new)
     return reason == statuses.FAILED_CREATE or (is_newer and reason != statuses.PAUSED)

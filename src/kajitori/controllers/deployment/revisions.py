@@ -55,7 +55,10 @@ def same_template(deployment: Object, replica_set: Object) -> bool:
 
 
 def source_patch(deployment: Object) -> Object:
-    """Makes `same_template` true for a set, as long as the Deployment's template stays."""
+    """Return a patch that annotates a ReplicaSet with the hash of the Deployment's template.
+
+    `same_template` then accepts that ReplicaSet, even though its own template differs.
+    """
     return {"metadata": {"annotations": {ANNOTATION_SOURCE_TEMPLATE: template_hash(deployment["spec"]["template"])}}}
 
 
@@ -67,7 +70,10 @@ def _without_hash(template: Object) -> Object:
 
 
 def split(deployment: Object, replica_sets: Sequence[Object]) -> tuple[Object | None, list[Object]]:
-    """The set of the current template (the oldest if there are two), and all others, the oldest first."""
+    """Return the ReplicaSet of the current template, or None, and all other ReplicaSets, the oldest first.
+
+    If several have the current template, the oldest of them is chosen.
+    """
     ordered = by_age(replica_sets)
     new = next((rs for rs in ordered if same_template(deployment, rs)), None)
     return new, [rs for rs in ordered if new is None or uid_of(rs) != uid_of(new)]
@@ -84,7 +90,11 @@ def replicas_annotations(deployment: Object) -> dict[str, str]:
 
 
 def annotations_for(deployment: Object, replica_set: Object | None, revision: int) -> dict[str, str]:
-    """The annotations for the set of the current template; those written by others are kept."""
+    """Return the annotations that the current template's ReplicaSet should have; `replica_set` is None for a new one.
+
+    They are its present ones, the Deployment's, and `revision` if that is higher than its own. A replaced revision
+    number is added to its revision history.
+    """
     annotations = dict(annotations_of(replica_set)) if replica_set is not None else {}
     annotations |= {k: v for k, v in annotations_of(deployment).items() if k not in _NOT_COPIED}
     old = annotations.get(ANNOTATION_REVISION)
@@ -96,6 +106,7 @@ def annotations_for(deployment: Object, replica_set: Object | None, revision: in
 
 
 def _remember(history: str, revision: str) -> str:
+    """Append a revision to a comma-separated history, and drop the oldest entries if it gets too long."""
     revisions = [r for r in history.split(",") if r]
     if revision not in revisions:
         revisions.append(revision)

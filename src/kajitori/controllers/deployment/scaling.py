@@ -50,7 +50,10 @@ def max_unavailable(deployment: Object) -> int:
 
 
 def _limits(deployment: Object) -> _Limits:
-    """maxSurge and maxUnavailable in pods; never both zero, or nothing could ever move."""
+    """Return maxSurge and maxUnavailable as numbers of pods.
+
+    If both are 0, one pod may be unavailable, because the rollout could otherwise never proceed.
+    """
     rolling = (deployment["spec"].get("strategy") or {}).get("rollingUpdate") or {}
     replicas = replicas_of(deployment)
     surge = resolve(rolling.get("maxSurge"), replicas, up=True)
@@ -59,7 +62,10 @@ def _limits(deployment: Object) -> _Limits:
 
 
 def new_replicas(deployment: Object, every: Sequence[Object], new: Object | None) -> int:
-    """The size that the current template's set may have now, within maxSurge."""
+    """Return the size that `new`, the ReplicaSet of the current template, may have now without exceeding maxSurge.
+
+    `every` has all ReplicaSets of the Deployment. `new` is None if it is yet to be created.
+    """
     wanted = replicas_of(deployment)
     if not is_rolling(deployment):
         return wanted
@@ -71,7 +77,10 @@ def new_replicas(deployment: Object, every: Sequence[Object], new: Object | None
 
 
 def shrink_old(deployment: Object, new: Object, old: Sequence[Object]) -> list[Resize]:
-    """New sizes for old sets that keep enough pods available: broken pods go first, then those of the oldest sets."""
+    """Scale the old ReplicaSets down as far as maxUnavailable allows, and return the sizes that change.
+
+    Unavailable pods are removed first, then available ones, beginning with the oldest ReplicaSet.
+    """
     every = [*old, new]
     if not total_replicas(old):
         return []
@@ -110,7 +119,10 @@ def is_saturated(deployment: Object, new: Object | None) -> bool:
 
 
 def share_out(deployment: Object, new: Object | None, old: Sequence[Object]) -> list[Resize]:
-    """New sizes after the Deployment's own size changed, apart from a rollout's steps (also while it is paused)."""
+    """Distribute a change of the Deployment's `replicas` over its ReplicaSets, and return their new sizes.
+
+    This does not advance a rollout, so it also applies to a paused Deployment.
+    """
     every = [*old] if new is None else [*old, new]
     wanted = replicas_of(deployment)
     active = [rs for rs in every if replicas_of(rs)]
@@ -127,7 +139,10 @@ def share_out(deployment: Object, new: Object | None, old: Sequence[Object]) -> 
 
 
 def _in_proportion(deployment: Object, active: list[Object], allowed: int) -> list[Resize]:
-    """Distribute a change over the sets by their size, the largest first; the first one gets the rounding remainder."""
+    """Resize the `active` ReplicaSets in proportion to their sizes, so that they have `allowed` replicas together.
+
+    The largest one gets the remainder from rounding.
+    """
     to_add = allowed - total_replicas(active)
     age = {name_of(rs): rs["metadata"].get("creationTimestamp") or "" for rs in active}
     # Stable sorts: among equally large sets the newest comes first when growing, the oldest when shrinking.
@@ -148,13 +163,13 @@ def _in_proportion(deployment: Object, active: list[Object], allowed: int) -> li
 
 
 def _fraction(deployment: Object, replica_set: Object) -> int:
-    """The change of one set, in proportion to its share of the previous size."""
+    """Return how many replicas a ReplicaSet must gain (or lose, if negative) to keep its share of the Deployment."""
     replicas = replicas_of(replica_set)
     if not replicas_of(deployment):
         return -replicas
-    before = unsigned(annotations_of(replica_set).get(MAX_REPLICAS, ""), 2**31 - 1)
-    before = before or int(status_of(deployment).get("replicas") or 0)
-    if not before:
+    previous_total = unsigned(annotations_of(replica_set).get(MAX_REPLICAS, ""), 2**31 - 1)
+    previous_total = previous_total or int(status_of(deployment).get("replicas") or 0)
+    if not previous_total:
         return 0
-    exact = replicas * (replicas_of(deployment) + max_surge(deployment)) / before
+    exact = replicas * (replicas_of(deployment) + max_surge(deployment)) / previous_total
     return math.floor(exact + 0.5) - replicas

@@ -28,7 +28,7 @@ PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """The input of a Deployment's status."""
+    """A Deployment's ReplicaSets at the time `now_s`: the `new` one, of the current template, and the `old` ones."""
 
     new: Object | None
     old: Sequence[Object]
@@ -72,7 +72,11 @@ def _sum(replica_sets: Iterable[Object], field: str) -> int:
 
 
 def next_status(deployment: Object, rollout: Rollout, *, judge_progress: bool) -> Object:
-    """The whole status. Without `judge_progress` (paused, or only scaled) the condition Progressing stays as it is."""
+    """Return the Deployment's new status, with its counters and conditions.
+
+    `judge_progress` is False while the Deployment is paused, deleted or only scaled. The conditions Progressing and
+    ReplicaFailure then stay as they are.
+    """
     status = counters(deployment, rollout)
     conditions = [dict(c) for c in status_of(deployment).get("conditions") or ()]
     least = replicas_of(deployment) - max_unavailable(deployment)
@@ -88,13 +92,14 @@ def next_status(deployment: Object, rollout: Rollout, *, judge_progress: bool) -
 
 
 def is_complete(deployment: Object, status: Object) -> bool:
+    """Whether the rollout is finished: all desired replicas are updated and available, and no old one is left."""
     counts = {status.get(field, 0) for field in ("updatedReplicas", "replicas", "availableReplicas")}
     observed = int(status.get("observedGeneration", 0))
     return counts == {replicas_of(deployment)} and observed >= deployment["metadata"].get("generation", 0)
 
 
 def with_progressing(deployment: Object, status: str, reason: str, message: str, now_s: float) -> Object:
-    """The present status with another Progressing condition."""
+    """Return a copy of the Deployment's status in which the condition Progressing has these values."""
     old = status_of(deployment)
     conditions = [dict(c) for c in old.get("conditions") or ()]
     _set(conditions, "Progressing", status, reason, message, now_s)
@@ -102,7 +107,10 @@ def with_progressing(deployment: Object, status: str, reason: str, message: str,
 
 
 def pause_status(deployment: Object, now_s: float) -> Object:
-    """The status with Progressing set to Unknown while paused: a pause must not count against the deadline."""
+    """Return the status with the condition Progressing updated for a pause or a resumption, if there was one.
+
+    The condition becomes Unknown, so that the pause does not count against the progress deadline.
+    """
     old = status_of(deployment)
     progressing = condition_of(deployment, "Progressing")
     if deadline_s(deployment) is None or (progressing and progressing.get("reason") == TIMED_OUT):
@@ -132,14 +140,14 @@ def _update_conditions(deployment: Object, status: Object, conditions: list[Obje
     """Set or remove the conditions Progressing and ReplicaFailure in `conditions`."""
     deadline = deadline_s(deployment)
     present = _find(conditions, "Progressing")
-    settled = (
+    was_completed = (
         status.get("replicas", 0) == status.get("updatedReplicas", 0)
         and present is not None
         and present.get("reason") == AVAILABLE
     )
     if deadline is None:
         conditions[:] = [c for c in conditions if c["type"] != "Progressing"]
-    elif not settled:
+    elif not was_completed:
         subject = (
             f'ReplicaSet "{name_of(rollout.new)}"' if rollout.new is not None else f'Deployment "{name_of(deployment)}"'
         )
@@ -194,8 +202,8 @@ def _set(conditions: list[Object], kind: str, status: str, reason: str, message:
     if present is not None and (present["status"], present.get("reason")) == (status, reason):
         return
     now = timestamp(now_s)
-    turned = present is None or present["status"] != status
-    since = now if present is None or turned else present.get("lastTransitionTime", now)
+    has_status_changed = present is None or present["status"] != status
+    since = now if present is None or has_status_changed else present.get("lastTransitionTime", now)
     fresh = {
         "type": kind,
         "status": status,

@@ -21,7 +21,7 @@ BY_SERVICE = "service of slice"
 
 
 def slice_service_keys(obj: Object) -> list[str]:
-    """A slice's value in the index BY_SERVICE: its manager and its Service."""
+    """Return a slice's value in the index BY_SERVICE, "MANAGER NAMESPACE/SERVICE"; none if a label is missing."""
     service = labels_of(obj).get(LABEL_SERVICE_NAME)
     manager = labels_of(obj).get(LABEL_SLICE_MANAGED_BY)
     return [f"{manager} {namespace_of(obj)}/{service}"] if service and manager else []
@@ -64,11 +64,15 @@ class EndpointSliceController(Controller):
         )
 
     def _served_from(self, node: Object) -> Iterable[ObjectKey]:
-        """The Services of the pods on the node: the node may have appeared, or its zone may have changed."""
+        """Return the Services with pods on a changed node, because their endpoints depend on the node and its zone."""
         return {key for pod in self.pods.by_index(BY_NODE, name_of(node)) for key in self._endpoints.selecting(pod)}
 
     def _balanced(self, node: Object) -> list[ObjectKey]:
-        """The Services whose endpoints are distributed by the CPUs of the zones, which have changed with this node."""
+        """Discard the cached CPU capacity of the zones after a node's change, and return the Services that depend on
+        it.
+
+        These are the Services with topology-aware hints.
+        """
         self._capacities = None
         return [key_of(service) for service in self.services.list() if topology.is_wanted(service)]
 
@@ -101,7 +105,11 @@ class EndpointSliceController(Controller):
         return existing, [each for each in present if not _belongs_to(each, service)]
 
     def _endpoints_of(self, service: Object, existing: list[Object]) -> tuple[ServiceEndpoints, str]:
-        """The summary of the Service's pods as they are now, and the time of their earliest change."""
+        """Return the up-to-date summary of the Service's pods, and the time for the last-change-trigger-time
+        annotation.
+
+        `existing` are the Service's slices.
+        """
         key = key_of(service)
         kept = self._endpoints.peek(key)
         # Somebody else has changed a slice, or a write has failed: no endpoint in the slices can be trusted. The same

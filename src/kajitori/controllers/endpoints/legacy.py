@@ -111,7 +111,11 @@ class Addresses:
         )
 
     def _encode(self, served: list[Object]) -> bytes:
-        """The ports as JSON, in a fixed order. Consecutive pods share the bytes, of which orjson reserves 1 kB."""
+        """Return the ports as JSON, in a fixed order.
+
+        If they equal those of the previous pod, the same bytes object is returned, because orjson allocates 1 kB for
+        each.
+        """
         ordered = sorted(served, key=lambda port: (port["name"], port["protocol"], port["port"]))
         encoded = orjson.dumps([{key: value for key, value in port.items() if value != ""} for port in ordered])
         if encoded != self._last_ports:
@@ -138,8 +142,10 @@ class EndpointsController(Controller):
         )
 
     def _mine(self, endpoints: Object) -> list[ObjectKey]:
-        """The key of Endpoints that have a Service, or are this controller's leftovers. Those that a user wrote ahead
-        of their Service must not be deleted."""
+        """Return the key of an Endpoints object if it has a Service, or was written by this controller.
+
+        Others are not reconciled: a user may create Endpoints before their Service, and they would be deleted.
+        """
         key = key_of(endpoints)
         ours = labels_of(endpoints).get(LABEL_ENDPOINTS_MANAGED_BY) == MANAGER
         return [key] if ours or self.services.get(key) is not None else []

@@ -70,7 +70,10 @@ class EndpointSliceMirroringController(Controller):
 
 
 def is_mirrored(endpoints: Object) -> bool:
-    """Whether the Endpoints get slices. Those once made for a selector do too: users remove it to write their own."""
+    """Whether the Endpoints are to be copied into EndpointSlices.
+
+    This includes Endpoints that a controller once wrote, because users remove a Service's selector to take them over.
+    """
     return (
         labels_of(endpoints).get(LABEL_SKIP_MIRROR) != "true"
         and LEADER not in annotations_of(endpoints)
@@ -79,9 +82,11 @@ def is_mirrored(endpoints: Object) -> bool:
 
 
 def groups_of(endpoints: Object) -> list[slices.Group]:
-    """Groups of endpoints, each with the ready ones first. An address in several subsets is one endpoint with the ports
-    of them all."""
-    found: dict[str, list[slices.Group]] = {}
+    """Convert the subsets of an Endpoints object into groups of endpoints with equal ports, the ready ones first.
+
+    An address that occurs in several subsets becomes one endpoint with the ports of them all.
+    """
+    groups_by_address: dict[str, list[slices.Group]] = {}
     for subset in endpoints.get("subsets") or ():
         ports = [_port(port) for port in subset.get("ports") or ()]
         addresses = [(a, True) for a in subset.get("addresses") or ()]
@@ -91,13 +96,17 @@ def groups_of(endpoints: Object) -> list[slices.Group]:
             for field in ("hostname", "nodeName", "targetRef"):
                 if address.get(field):
                     entry[field] = address[field]
-            _add_entry(found.setdefault(str(entry), []), ports, entry)
-    singles = [group for of_address in found.values() for group in of_address]
+            _add_entry(groups_by_address.setdefault(str(entry), []), ports, entry)
+    singles = [group for of_address in groups_by_address.values() for group in of_address]
     return slices.merge(sorted(singles, key=lambda group: not group.endpoints[0]["conditions"]["ready"]))
 
 
 def _add_entry(of_address: list[slices.Group], ports: list[Object], endpoint: Object) -> None:
-    """Add ports to an address's last group, or start another if one slice could not hold them all."""
+    """Add the `ports` of one subset to an endpoint, whose groups so far are `of_address`.
+
+    They join the last group, unless a port name would repeat or a slice could not hold so many ports. Then they start a
+    new group.
+    """
     known = of_address[-1].ports if of_address else []
     names = {port["name"] for port in (*known, *ports)}
     has_distinct_names = len(names) == len(known) + len(ports)

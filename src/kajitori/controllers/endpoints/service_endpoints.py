@@ -78,7 +78,10 @@ class ServiceEndpoints:
         return versions == {name_of(each): each["metadata"]["resourceVersion"] for each in existing}
 
     def plan(self, existing: Sequence[Object], most: int) -> slices.Plan:
-        """The writes that bring the slices up to date. A slice takes at `most` this many endpoints."""
+        """Return the writes that bring the `existing` slices up to date.
+
+        `most` is the maximum of endpoints per slice.
+        """
         affected_pods = self._changed.keys() | (self.hints.changed if self.hints else set())
         affected: list[Object] = []
         settled: list[Object] = []
@@ -90,7 +93,11 @@ class ServiceEndpoints:
         return slices.plan(self._groups(affected, settled), affected, self._template(), most, settled)
 
     def _groups(self, affected: Iterable[Object], settled: Iterable[Object]) -> list[slices.Group]:
-        """The endpoints of the changed pods, and the other endpoints of the `affected` slices."""
+        """Return the endpoints to distribute, grouped by address type and ports.
+
+        They are those of the changed pods, and the unchanged ones in the `affected` slices. The `settled` slices list
+        no changed pod. An address type without any endpoints gets an empty group, for its placeholder slice.
+        """
         wanted = [group for name in sorted(self._changed) for group in self._changed[name]]
         for each in affected:
             if name_of(each) in self._written:

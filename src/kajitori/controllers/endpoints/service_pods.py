@@ -9,12 +9,12 @@ ZONE_AWARE = ("PreferClose", "PreferSameZone", "PreferSameNode")
 
 
 def selects_pods(service: Object) -> bool:
-    """Whether the Service's endpoints follow from pods. Those of any other Service are its owner's to write."""
+    """Whether the Service's endpoints are derived from pods. For any other Service, the user writes them."""
     return bool(service["spec"].get("selector")) and service["spec"].get("type") != "ExternalName"
 
 
 def version_of(obj: Object) -> str:
-    """The object's resourceVersion. Services have no generation, so only this shows every change of one."""
+    """Return the object's resourceVersion. It shows that a Service has changed, as Services have no generation."""
     return str(obj["metadata"]["resourceVersion"])
 
 
@@ -55,13 +55,13 @@ def may_serve(pod: Object) -> bool:
 
 def endpoint(service: Object, pod: Object, ip: str, zone: str) -> Object:
     """One entry of an EndpointSlice."""
-    ready, leaving = is_ready(pod), is_deleting(pod)
+    ready, is_terminating = is_ready(pod), is_deleting(pod)
     entry: Object = {
         "addresses": [ip],
         "conditions": {
-            "ready": publishes_unready(service) or (ready and not leaving),
+            "ready": publishes_unready(service) or (ready and not is_terminating),
             "serving": ready,
-            "terminating": leaving,
+            "terminating": is_terminating,
         },
         "targetRef": {"kind": "Pod", "namespace": namespace_of(pod), "name": name_of(pod), "uid": uid_of(pod)},
     }
@@ -85,11 +85,11 @@ def has_hostname(service: Object, pod: Object) -> bool:
 
 def _hints(service: Object, node: str, zone: str) -> Object:
     """The nodes and zones that should use an endpoint according to `trafficDistribution` (KEP-2433, KEP-3015)."""
-    wish = service["spec"].get("trafficDistribution")
+    distribution = service["spec"].get("trafficDistribution")
     hints: Object = {}
-    if wish in ZONE_AWARE and zone:
+    if distribution in ZONE_AWARE and zone:
         hints["forZones"] = [{"name": zone}]
-    if wish == "PreferSameNode" and node:
+    if distribution == "PreferSameNode" and node:
         hints["forNodes"] = [{"name": node}]
     return hints
 

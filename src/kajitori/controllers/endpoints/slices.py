@@ -60,17 +60,17 @@ def plan(
     Every endpoint stays in its slice, a slice is filled up to `most`, and one that becomes empty is deleted. `settled`
     are further slices, whose endpoints are right and not in the groups. They are written only to take new endpoints.
     """
-    free = sorted(existing, key=name_of)
+    unassigned = sorted(existing, key=name_of)
     result = Plan([], [], [])
     for wanted in groups:
-        mine = [each for each in free if _fits(each, wanted)]
+        matching = [each for each in unassigned if _fits(each, wanted)]
         if not wanted.endpoints:
             # An empty slice distinguishes a Service without endpoints from one that is not known yet.
-            mine = mine or [each for each in free if each["addressType"] == wanted.address_type]
-            mine = mine[:1]
-        free = [each for each in free if each not in mine]
-        _fill(wanted, mine, settled, template, most, result)
-    result.delete.extend(free)
+            matching = matching or [each for each in unassigned if each["addressType"] == wanted.address_type]
+            matching = matching[:1]
+        unassigned = [each for each in unassigned if each not in matching]
+        _fill(wanted, matching, settled, template, most, result)
+    result.delete.extend(unassigned)
     _reuse_deleted(result, template)
     return result
 
@@ -99,10 +99,11 @@ def _reuse_deleted(result: Plan, template: SliceTemplate) -> None:
 def _fill(
     wanted: Group, slices: list[Object], settled: Sequence[Object], template: SliceTemplate, most: int, result: Plan
 ) -> None:
-    """Add the writes for one group, whose `slices` these are, to the plan.
+    """Distribute the endpoints of the group `wanted` over its `slices`, and add the necessary writes to `result`.
 
-    New endpoints go into slices that are written anyway, the fullest first. The rest goes into one more slice if it
-    fits there, otherwise into new ones: an unchanged slice causes no traffic to the nodes.
+    New endpoints first go into slices that are written anyway, the fullest first, because each further write is sent to
+    every node. The rest goes into one unchanged or `settled` slice if it all fits there, and otherwise into new slices.
+    A slice holds up to `most` endpoints.
     """
     if not slices and not wanted.endpoints:
         result.create.append(_new(wanted, [], template))
@@ -147,13 +148,16 @@ def _in_order(ports: Iterable[Object] | None) -> list[Object]:
 
 
 def _identity(endpoint: Object) -> str:
-    """An endpoint's pod and address, which stay the same while it changes."""
+    """Return the key by which an endpoint is recognised after a change: its pod's uid and its address."""
     target = endpoint.get("targetRef") or {}
     return f"{target.get('uid', '')} {endpoint['addresses'][0]}"
 
 
 def _with_content(present: Object, wanted: Group, endpoints: list[Object], template: SliceTemplate) -> Object:
-    """The slice with these endpoints, the group's ports and the template's metadata; itself if it has all that."""
+    """Return a copy of the slice `present` with these endpoints, the group's ports and the template's metadata.
+
+    If that would change nothing, `present` itself is returned.
+    """
     own_annotations = {key: value for key, value in annotations_of(present).items() if key != TRIGGER_TIME}
     annotations = own_annotations if template.annotations is None else dict(template.annotations)
     has_content = (present.get("endpoints") or []) == endpoints and _fits(present, wanted)

@@ -36,7 +36,7 @@ def is_wanted(service: Object) -> bool:
 
 
 def capacity_of(node: Object) -> tuple[str, int] | None:
-    """The node's zone and CPU in thousandths; None for a node that does not count."""
+    """Return the node's zone and allocatable millicores; None for a control plane node or one that is not ready."""
     if any(role in labels_of(node) for role in _CONTROL_PLANE) or not condition_is(node, "Ready"):
         return None
     return labels_of(node).get(LABEL_ZONE, ""), milli((status_of(node).get("allocatable") or {}).get("cpu", 0))
@@ -50,14 +50,14 @@ class Capacities(NamedTuple):
 
 
 def zone_capacities(nodes: Iterable[Object]) -> Capacities:
-    """The CPUs of the zones."""
-    found: dict[str, int] = {}
+    """Sum the allocatable CPU of the nodes by zone, and report an obstacle if the nodes allow no hints."""
+    cpu_by_zone: dict[str, int] = {}
     for zone, cpu in filter(None, map(capacity_of, nodes)):
         if not zone or not cpu:
             why = "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes"
             return Capacities({}, why)
-        found[zone] = found.get(zone, 0) + cpu
-    return Capacities(found, "Nodes only ready in one zone" if len(found) < 2 else "")
+        cpu_by_zone[zone] = cpu_by_zone.get(zone, 0) + cpu
+    return Capacities(cpu_by_zone, "Nodes only ready in one zone" if len(cpu_by_zone) < 2 else "")
 
 
 class _Place(NamedTuple):
@@ -76,7 +76,10 @@ class ZoneHints:
         """The pods whose hints `balance` has changed. The caller clears it once the slices show them."""
 
     def put(self, pod: str, endpoints: Mapping[str, Object]) -> None:
-        """Replace a pod's endpoints, which are by address type."""
+        """Record the zone and readiness of a pod's endpoints.
+
+        `endpoints` maps each address type to the pod's endpoint.
+        """
         for kind, places in self._places.items():
             if entry := endpoints.get(kind):
                 places.put(pod, _Place(entry.get("zone", ""), entry["conditions"]["ready"]))
@@ -84,7 +87,10 @@ class ZoneHints:
                 places.drop(pod)
 
     def balance(self, capacities: Capacities) -> dict[str, str]:
-        """Distribute the endpoints. Returns, for each address type that has any, the reason against hints, or ""."""
+        """Assign the endpoints to zones in proportion to the zones' CPUs, and add pods with a new hint to `changed`.
+
+        Returns, for each address type with endpoints, why it can have no hints, or "" if it has them.
+        """
         obstacles = {}
         for kind, places in self._places.items():
             if not places:
@@ -103,7 +109,10 @@ class ZoneHints:
         return obstacles
 
     def applied_to(self, entry: Object, kind: str) -> Object:
-        """A copy of the endpoint with its hint, or without any. This takes precedence over `trafficDistribution`."""
+        """Return a copy of an endpoint of the address type `kind`, with the zone hint that `balance` chose, if any.
+
+        Hints from `trafficDistribution` are removed, because the annotation takes precedence.
+        """
         hinted = {field: value for field, value in entry.items() if field != "hints"}
         if kind in self._lent and entry["conditions"]["ready"]:
             hinted["hints"] = {"forZones": [{"name": self._lent[kind].get(pod_of(entry), entry["zone"])}]}
@@ -139,7 +148,11 @@ def _shares(count: int, capacities: Mapping[str, int]) -> dict[str, float]:
 
 
 def _transfers(shares: Mapping[str, float], present: Mapping[str, int]) -> tuple[dict[str, int], list[str]]:
-    """The number of endpoints that each zone gives away, and the zones that receive them, the neediest first."""
+    """Move endpoints, one by one, from the zone with the largest surplus to the one with the largest deficit.
+
+    `shares` has the number that each zone should have, and `present` the number that it has. Returns how many each zone
+    gives away, and the receiving zone of each move.
+    """
     surplus = {zone: present.get(zone, 0) - share for zone, share in sorted(shares.items())}
     giving: dict[str, int] = {}
     receiving: list[str] = []

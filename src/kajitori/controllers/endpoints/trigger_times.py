@@ -25,9 +25,11 @@ class TriggerTime:
         self._changed_at.pop(name, None)
 
     def take(self, service: Object, before: "TriggerTime | None") -> str:
-        """The time for the next write; empty if no change had one. For a new Service, it is its creation.
+        """Return the time of the earliest readiness change since the last call, and reset it; "" if there was none.
 
-        `before` is the Service's instance at its last reconcile. That is another one if the summary was built again.
+        `before` is the TriggerTime of the Service's previous reconciliation. If there is none, the Service's creation
+        time is returned. If it is another instance, because the summary was rebuilt, the pods' times in both are
+        compared.
         """
         earliest, self._earliest = self._earliest, ""
         if before is None:
@@ -38,7 +40,7 @@ class TriggerTime:
 
 
 def stamped(obj: Object, trigger_time: str) -> Object:
-    """The object with the annotation; without it when `trigger_time` is empty."""
+    """Return a copy of the object with the last-change-trigger-time annotation, or without it if the time is empty."""
     metadata = dict(obj["metadata"])
     annotations = {key: value for key, value in (metadata.pop("annotations", None) or {}).items() if key != ANNOTATION}
     if trigger_time:

@@ -87,16 +87,19 @@ class GarbageCollector(Loop[Uid]):
         return None
 
     async def _orphan(self, node: Node) -> None:
-        """Release an owner's dependents, and only then let it go, or they would be collected."""
+        """Remove an owner's references from its dependents, and then its `orphan` finalizer.
+
+        In the other order, the owner would disappear first, and its dependents would be collected.
+        """
         for dependent in self.graph.dependents(node.uid):
             await self._drop_owners(dependent, frozenset({node.uid}))
         await self._drop_finalizer(node, ORPHAN)
 
     async def _wait_for_dependents(self, node: Node) -> None:
-        """Let an owner in foreground deletion go once nothing blocks it.
+        """Remove an owner's `foregroundDeletion` finalizer if no dependent blocks its deletion any more.
 
-        This runs after each of its dependents has gone, so it must not visit them all. They were queued when the
-        deletion began.
+        This runs after the deletion of each dependent, so it must not queue them all again. They were queued when the
+        owner's deletion began.
         """
         if not self.graph.is_blocked(node.uid):
             await self._drop_finalizer(node, FOREGROUND)
@@ -119,7 +122,10 @@ class GarbageCollector(Loop[Uid]):
                 await self._delete(node, obj, propagation)
 
     def _known(self, node: Node, owner: OwnerRef) -> Node | None:
-        """The owner's node; None for an owner in another namespace: a reference must not affect objects there."""
+        """Return the graph node of an object's owner; None if it is unknown, or in another namespace.
+
+        An owner reference must have no effect across namespaces.
+        """
         known = self.graph.get(owner.uid)
         return known if known is not None and known.key.namespace in ("", node.key.namespace) else None
 
@@ -132,8 +138,12 @@ class GarbageCollector(Loop[Uid]):
         return True
 
     def _cached(self, node: Node) -> Object | None:
-        """The object for a first attempt. The write names its resourceVersion, so an old state causes a conflict and
-        no harm. Only built-in kinds qualify: the server of an aggregated API may ignore that condition."""
+        """Return the object from the cache, to save a request; None if it must be read from the server.
+
+        A stale object is harmless, because the following write is conditional on its resourceVersion. The cache is not
+        used after a failed attempt, nor for kinds that are not built in: an aggregated API server may ignore that
+        condition.
+        """
         informer = self.kinds.cached(node.resource)
         if informer is None or not node.resource.definition or self.queue.failures(node.uid):
             return None
@@ -141,7 +151,7 @@ class GarbageCollector(Loop[Uid]):
         return obj if obj is not None and uid_of(obj) == node.uid else None
 
     async def _live(self, node: Node) -> Object | None:
-        """The object on the server; None when it is gone, or another object has its name."""
+        """Read the object from the server. If it is gone or was replaced, remove it from the graph and return None."""
         try:
             obj = await self.client.get(node.resource, node.key.name, node.key.namespace or None)
         except NotFound:

@@ -53,7 +53,7 @@ def node_of(resource: Resource, obj: Object) -> Node:
 
 
 def is_same_node(new: Object, old: Object) -> bool:
-    """Whether a change of an object leaves its node as it is, as almost all do."""
+    """Whether an update is irrelevant to the graph: the owners are the same, and the object is not being deleted."""
     now, before = new["metadata"], old["metadata"]
     return (
         now.get("ownerReferences") == before.get("ownerReferences")
@@ -73,7 +73,7 @@ def owner_refs(obj: Object) -> tuple[OwnerRef, ...]:
 
 @lru_cache(maxsize=256)
 def _shared(owners: tuple[tuple[Uid, str, str, str, bool], ...]) -> tuple[OwnerRef, ...]:
-    """The pods of one controller have equal owners."""
+    """Convert tuples to OwnerRefs. The result is cached, so that all pods of one controller share it in memory."""
     return tuple(OwnerRef(*each) for each in owners)
 
 
@@ -97,7 +97,7 @@ class Graph:
         return any(owner.uid == uid and owner.blocks for each in dependents for owner in each.owners)
 
     def put(self, node: Node) -> set[Uid]:
-        """Add or replace a node; returns the objects to check."""
+        """Add or replace a node. Returns the uids of the objects that the collector must check because of it."""
         old = self._nodes.get(node.uid)
         self._nodes[node.uid] = node
         to_check: set[Uid] = set()
@@ -113,7 +113,7 @@ class Graph:
         return to_check
 
     def remove(self, uid: Uid) -> set[Uid]:
-        """Remove a node; returns the objects to check."""
+        """Remove a node. Returns the uids to check: its dependents, and its owners in foreground deletion."""
         node = self._nodes.pop(uid, None)
         to_check = set(self._dependents.get(uid, ()))
         if node is not None:
@@ -163,20 +163,27 @@ Verdict = Keep | DropOwners | Delete
 
 
 def decide(obj: Object, absent: frozenset[Uid], graph: Graph) -> Verdict:
-    """Decide about an object with owners; those in `absent` no longer exist."""
+    """Decide whether to keep an object, delete it, or remove some of its owner references.
+
+    `absent` has the uids of its owners that no longer exist. An owner also stops keeping the object when it is in
+    foreground deletion and waits for it. The object is deleted when no owner keeps it.
+    """
     owners = owner_refs(obj)
-    waiting = frozenset(
-        o.uid
-        for o in owners
-        if o.blocks and o.uid not in absent and (node := graph.get(o.uid)) is not None and node.waits_for_dependents
-    )
-    going = absent | waiting
-    if any(o.uid not in going for o in owners):
-        return DropOwners(going) if going else Keep()
     if not owners:
         return Keep()
+    waiting_owners: set[Uid] = set()
+    for owner in owners:
+        node = graph.get(owner.uid)
+        is_in_foreground_deletion = node is not None and node.waits_for_dependents
+        if is_in_foreground_deletion and owner.blocks and owner.uid not in absent:
+            waiting_owners.add(owner.uid)
+    lost_owners = absent | waiting_owners
+    has_remaining_owner = any(owner.uid not in lost_owners for owner in owners)
+    if has_remaining_owner:
+        return DropOwners(lost_owners) if lost_owners else Keep()
     dependents = graph.dependents(uid_of(obj))
-    if waiting and dependents:
+    if waiting_owners and dependents:
+        # A dependent that is itself in foreground deletion may be part of a cycle, in which all would wait for ever.
         return Delete("Foreground", unblock=any(d.waits_for_dependents for d in dependents))
     finalizers = obj["metadata"].get("finalizers") or ()
     if ORPHAN in finalizers:

@@ -50,9 +50,9 @@ class JobController(Controller):
             self.pods.forget(key)
             return None
         pods = await self.pods.claim(job, finalizer=FINALIZER)
-        uid, past = self._failures.get(key, ("", None))
+        remembered_uid, past_failures = self._failures.get(key, ("", None))
         try:
-            todo = plan(job, pods, self.clock.now(), past if uid == uid_of(job) else None)
+            todo = plan(job, pods, self.clock.now(), past_failures if remembered_uid == uid_of(job) else None)
         except indexes.TooManyIndexes as rejection:
             self.events.event(job, "Warning", "TooManyIndexes", str(rejection))
             return None

@@ -14,7 +14,7 @@ BACKOFF = Backoff(initial_s=10.0, max_s=600.0)
 
 
 def wait_s(failures: int, last_s: float, now_s: float) -> float:
-    """The rest of the wait after this number of failures, the last of them at `last_s`."""
+    """Return the seconds of backoff that remain after this number of failures, of which the last was at `last_s`."""
     return max(0.0, last_s + BACKOFF.delay_s(failures) - now_s) if failures else 0.0
 
 
@@ -26,12 +26,15 @@ class Failures:
     last_s: float = 0.0
 
     def after(self, succeeded: Iterable[Object], failed: Iterable[Object]) -> "Failures":
-        """The failures after these further pods have ended."""
-        successes = [finished_at_s(pod) for pod in succeeded]
-        moments = [finished_at_s(pod) for pod in failed]
-        if not successes:
-            return Failures(self.count + len(moments), max([self.last_s, *moments]))
-        later = [moment for moment in moments if moment > max(successes)]
+        """Return the record updated with pods that have just ended.
+
+        A success resets the count to the later failures.
+        """
+        success_times_s = [finished_at_s(pod) for pod in succeeded]
+        failure_times_s = [finished_at_s(pod) for pod in failed]
+        if not success_times_s:
+            return Failures(self.count + len(failure_times_s), max([self.last_s, *failure_times_s]))
+        later = [time_s for time_s in failure_times_s if time_s > max(success_times_s)]
         return Failures(len(later), max(later, default=0.0))
 
     def wait_s(self, now_s: float) -> float:

@@ -6,11 +6,14 @@ NAMED_MAX = 1_000_000
 
 
 class TooManyIndexes(ValueError):
-    """Carrying on the Job would take the memory of all others."""
+    """A Job's status lists so many indexes that expanding them would exhaust the memory that all controllers share."""
 
 
 def parse(text: str, completions: int) -> set[int]:
-    """The indexes below `completions`. Raises TooManyIndexes, because any writer of the status can set the text."""
+    """Expand a text such as "0,2-4" into a set, without the indexes from `completions` on.
+
+    Raises TooManyIndexes beyond NAMED_MAX, because any writer of the status can set the text.
+    """
     found: set[int] = set()
     for part in filter(None, text.split(",")):
         first, _, last = part.partition("-")
@@ -22,6 +25,7 @@ def parse(text: str, completions: int) -> set[int]:
 
 
 def show(indexes: Iterable[int]) -> str:
+    """Format indexes as the API does: {0, 2, 3, 4} becomes "0,2-4"."""
     runs: list[list[int]] = []
     for index in sorted(set(indexes)):
         if runs and index == runs[-1][1] + 1:

@@ -46,7 +46,7 @@ class OrphanedJobPodController(Controller):
 
     def sources(self) -> Iterable[Source]:
         return (
-            mapped(POD, lambda pod: [key_of(pod)] if is_tracked(pod) and self._seems_forsaken(pod) else []),
+            mapped(POD, lambda pod: [key_of(pod)] if is_tracked(pod) and self._seems_orphaned(pod) else []),
             mapped(JOB, self._left_behind),
         )
 
@@ -57,8 +57,11 @@ class OrphanedJobPodController(Controller):
             return []
         return [key_of(pod) for pod in self.pods.by_index(BY_CONTROLLER, uid_of(job)) if is_tracked(pod)]
 
-    def _seems_forsaken(self, pod: Object) -> bool:
-        """Whether no Job counts the pod according to the cache, which may know a pod before it knows the pod's Job."""
+    def _seems_orphaned(self, pod: Object) -> bool:
+        """Whether, according to the cache, no running Job will count the pod.
+
+        This can be wrong, because the cache may see a pod before its Job. `_is_counted` asks the server.
+        """
         owner = controller_of(pod)
         if owner is None:
             return True
@@ -69,14 +72,17 @@ class OrphanedJobPodController(Controller):
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         pod = self.pods.get(key)
-        if pod is None or not is_tracked(pod) or not self._seems_forsaken(pod):
+        if pod is None or not is_tracked(pod) or not self._seems_orphaned(pod):
             return None
         if not await self._is_counted(pod):
             await release(self.writes, pod)
         return None
 
     async def _is_counted(self, pod: Object) -> bool:
-        """Ask the server: if the finalizer is removed too early, the pod is missing from its Job's count."""
+        """Whether the pod's Job exists and has not ended, according to the server.
+
+        The cache is not enough: if the finalizer is removed too early, the pod is missing from its Job's count.
+        """
         owner = controller_of(pod)
         if owner is None:
             return False

@@ -38,7 +38,11 @@ class NewPod(NamedTuple):
 
 @dataclass(slots=True)
 class Plan:
-    """`release`: pods that lose the finalizer; `drop`: those that lose it and are deleted uncounted; `delete`."""
+    """The writes of one reconciliation of a Job.
+
+    The pods in `release` lose the tracking finalizer. Those in `delete` are deleted and keep it. Those in `drop` first
+    lose it and are then deleted, so that their deletion is not counted as a failure.
+    """
 
     status: Object
     create: list[NewPod] = field(default_factory=list)
@@ -53,7 +57,7 @@ class Plan:
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """The reason why a Job ends: first an interim condition, then the final one, when no pod is left to wait for."""
+    """The outcome of a Job, failure or success, with the reason and message for its conditions."""
 
     fails: bool
     reason: str
@@ -61,7 +65,11 @@ class End:
 
 
 def plan(job: Object, pods: JobPods, now_s: float, past: Failures | None = None) -> Plan:
-    """The next step of a Job that has neither finished nor is being deleted."""
+    """Return the next step of a Job that has neither finished nor is being deleted.
+
+    `past` has the failures that earlier reconciliations counted for the backoff; None if they are unknown, as after a
+    restart.
+    """
     status = dict(status_of(job))
     result = Plan(status)
     if not job["spec"].get("suspend"):
@@ -72,7 +80,7 @@ def plan(job: Object, pods: JobPods, now_s: float, past: Failures | None = None)
     if end is None:
         _run(job, pods, count, now_s, result)
         if _is_complete(job, count, len(pods.active) + len(result.create) - len(result.drop)):
-            end = End(False, "CompletionsReached", COMPLETED)
+            end = End(fails=False, reason="CompletionsReached", message=COMPLETED)
         else:
             _note_suspension(job, status, now_s, result)
     if end is None:
@@ -104,7 +112,10 @@ def is_finished(job: Object) -> bool:
 
 
 def _end(job: Object, status: Object, count: Count, pods: JobPods, now_s: float) -> End | None:
-    """The Job's end; None while it is undecided. An end that has been written down does not change."""
+    """Return the Job's outcome if it has failed or met its success policy; otherwise None.
+
+    An outcome that is already in the status, as FailureTarget or SuccessCriteriaMet, is final.
+    """
     for kind, fails in (("SuccessCriteriaMet", False), ("FailureTarget", True)):
         decided = condition_of({"status": status}, kind)
         if decided is not None and decided["status"] == "True":
@@ -137,27 +148,28 @@ def _failure(job: Object, status: Object, count: Count, pods: JobPods, now_s: fl
 
 
 def _is_complete(job: Object, count: Count, running: int) -> bool:
-    """Whether enough pods have succeeded. Unwanted pods have been dropped by now; the remaining ones may still end."""
+    """Whether enough pods have succeeded and none is `running`. Without `completions`, one success is enough."""
     completions = completions_of(job)
     return running == 0 and (count.succeeded > 0 if completions is None else count.succeeded >= completions)
 
 
 def _run(job: Object, pods: JobPods, count: Count, now_s: float, result: Plan) -> None:
-    """Either delete surplus pods or create missing ones, never both in one round."""
+    """Add to `result` the surplus pods to delete, or else the missing pods to create, but never both."""
     if job["spec"].get("suspend"):
         result.drop = list(pods.active.values())
         return
     active = len(pods.active)
     completions, parallelism = completions_of(job), parallelism_of(job)
     if completions is None:
+        # In a work queue Job, the first success means that no further pod is started.
         wanted = active if count.succeeded else parallelism
     else:
         wanted = max(0, min(parallelism, completions - count.succeeded))
     result.drop = _surplus(job, pods, count, active - wanted)[:WRITES_PER_ROUND_MAX]
     if result.drop:
         return
-    held_back = pods.terminating.values() if replaces_failed_only(job) else ()
-    missing = min(wanted - active - len(held_back), WRITES_PER_ROUND_MAX)
+    not_yet_replaced = pods.terminating.values() if replaces_failed_only(job) else ()
+    missing = min(wanted - active - len(not_yet_replaced), WRITES_PER_ROUND_MAX)
     if missing <= 0:
         return
     per_index = job["spec"].get("backoffLimitPerIndex") is not None
@@ -165,28 +177,32 @@ def _run(job: Object, pods: JobPods, count: Count, now_s: float, result: Plan) -
     if wait > 0:
         result.again_s = wait
     elif is_indexed(job):
-        _create_indexes(job, {*pods.active_indexes, *map(index_of, held_back)}, count, missing, now_s, result)
+        _create_indexes(job, {*pods.active_indexes, *map(index_of, not_yet_replaced)}, count, missing, now_s, result)
     else:
         result.create = [NewPod(completion_index=None, predecessor=None)] * missing
 
 
 def _surplus(job: Object, pods: JobPods, count: Count, least: int) -> list[Object]:
-    """Pods to remove: first those whose index is taken, done or unwanted, then those with the least progress."""
+    """Return the active pods to remove, at `least` this many.
+
+    In an Indexed Job, every pod whose index is invalid, finished or duplicated is removed. Further pods are chosen by
+    the least progress.
+    """
     if least <= 0 and not _has_needless_index(job, pods, count):
         return []
-    left = by_progress(pods.active.values())
-    gone: list[Object] = []
+    candidates = by_progress(pods.active.values())
+    removed: list[Object] = []
     if is_indexed(job):
-        settled, total = count.done | count.failed_indexes, completions_of(job) or 0
+        finished_indexes, total = count.done | count.failed_indexes, completions_of(job) or 0
         kept: dict[int, Object] = {}
-        for pod in reversed(left):
+        for pod in reversed(candidates):
             index = index_of(pod)
-            if index is None or index >= total or index in settled or index in kept:
-                gone.append(pod)
+            if index is None or index >= total or index in finished_indexes or index in kept:
+                removed.append(pod)
             else:
                 kept[index] = pod
-        left = list(reversed(kept.values()))
-    return gone + left[: max(0, least - len(gone))]
+        candidates = list(reversed(kept.values()))
+    return removed + candidates[: max(0, least - len(removed))]
 
 
 def _has_needless_index(job: Object, pods: JobPods, count: Count) -> bool:
@@ -203,7 +219,10 @@ def _has_needless_index(job: Object, pods: JobPods, count: Count) -> bool:
 def _create_indexes(
     job: Object, present: set[int | None], count: Count, missing: int, now_s: float, result: Plan
 ) -> None:
-    """Create pods for the lowest free indexes; the back-off of a failed index delays only that index."""
+    """Add to `result` a pod for each of the lowest `missing` indexes that are unfinished and not `present`.
+
+    An index that is in backoff after a failure is skipped, and sets the time of the next check.
+    """
     taken = present | count.done | count.failed_indexes
     waits = []
     for index in islice(filterfalse(taken.__contains__, range(completions_of(job) or 0)), missing):
@@ -248,7 +267,10 @@ def _fill_counters(job: Object, status: Object, pods: JobPods, count: Count) -> 
 
 
 def _finish(job: Object, status: Object, end: End, *, settled: bool, now_s: float, result: Plan) -> None:
-    """Set the interim condition, then the final one, once no pod runs and all are counted."""
+    """Set the condition FailureTarget or SuccessCriteriaMet and, if `settled`, also Failed or Complete.
+
+    `settled` means that no pod runs any more, and that all are counted.
+    """
     _set(status, "FailureTarget" if end.fails else "SuccessCriteriaMet", "True", end.reason, end.message, now_s)
     if not settled:
         return
@@ -274,7 +296,7 @@ def _wait_for_deadline(job: Object, status: Object, now_s: float, result: Plan) 
 
 
 def _set(status: Object, kind: str, value: str, reason: str, message: str, now_s: float) -> None:
-    """Set a condition in the status. One that says the same already keeps its times."""
+    """Set a condition in the status. If status, reason and message are unchanged, the condition keeps its times."""
     now = timestamp(now_s)
     fresh = {
         "type": kind,

@@ -81,7 +81,10 @@ def _ignored_failures_of(pod: Object) -> int:
 
 
 def all_failures_of(pod: Object) -> int:
-    """The same including failures that a policy ignores, because those lengthen the back-off too."""
+    """Return how often the pod's index had failed before, including failures that the pod failure policy ignores.
+
+    Those lengthen the backoff too.
+    """
     return index_failures_of(pod) + _ignored_failures_of(pod)
 
 
@@ -103,7 +106,11 @@ def has_failed(job: Object, pod: Object) -> bool:
 
 
 def finished_at_s(pod: Object) -> float:
-    """The end of the pod's last container; otherwise the time when it became unready, was deleted, or was created."""
+    """Return when the pod finished, in epoch seconds: the time at which its last container terminated.
+
+    If that is unknown, the first known of these is used: when it became unready, when it was deleted, when it was
+    created.
+    """
     ends = _ends(pod)
     if ends and all(ends):
         return max(parse_timestamp(end) for end in ends if end)
@@ -117,7 +124,7 @@ def finished_at_s(pod: Object) -> float:
 
 
 def _ends(pod: Object) -> list[str | None]:
-    """The end of each container that runs as long as the pod; None for one that still runs."""
+    """Return `finishedAt` of each main container and sidecar; None for one that has not terminated."""
     status = status_of(pod)
     sidecars = {c["name"] for c in pod["spec"].get("initContainers") or () if is_sidecar(c)}
     lasting = [*(status.get("containerStatuses") or ())]

@@ -26,7 +26,7 @@ def match_failure_policy(job: Object, pod: Object) -> FailureMatch:
 
 
 def _match(rule: Object, pod: Object) -> str:
-    """The message about what matches the rule in this pod; empty if nothing does."""
+    """Return a message that says how the pod matches a rule of the pod failure policy; "" if it does not match."""
     if rule.get("onExitCodes"):
         return _match_exit_codes(rule["onExitCodes"], pod)
     for wanted in rule.get("onPodConditions") or ():
@@ -61,7 +61,8 @@ def early_success(job: Object, succeeded: Iterable[int]) -> str:
             try:
                 ranges = index_ranges(wanted, job["spec"].get("completions") or 0)
             except ValueError:
-                continue  # An earlier version took the Job. The API server rejects such a rule now.
+                continue  # Only an earlier release could store such a rule; the API server rejects it now.
+            # The ranges are sorted, so only the last one that begins at or before an index can contain it.
             begins = [each.start for each in ranges]
             matching = {index for index in done if index in ranges[bisect_right(begins, index) - 1]}
             needed = sum(map(len, ranges)) if needed is None else needed

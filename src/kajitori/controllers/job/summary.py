@@ -1,4 +1,4 @@
-"""The summary of a Job's pods, so that those that just run, or were counted long ago, cost a round nothing. Pure."""
+"""Keeps a Job's pods sorted by state, so that a reconciliation need not read the pods that have not changed. Pure."""
 
 from collections import Counter
 

@@ -51,16 +51,22 @@ class Count:
     succeeded: int
     failed: int
     done: frozenset[int]
+    """The indexes that have succeeded."""
     failed_indexes: frozenset[int]
     held: dict[int, Object]
-    """The last failed pod of each index with its own limit. It is kept until its successor has taken over its count."""
+    """With `backoffLimitPerIndex`, the last failed pod of each index. It keeps its finalizer until its replacement
+    exists, because the index's failure count is copied from its annotations."""
     failures: Failures
     fatal: str = ""
     """The message of a pod failure policy that ends the Job."""
 
 
 def observe(job: Object, pods: JobPods, past: Failures | None) -> Count:
-    """Count the pods. `past` are the failures of earlier rounds; if None, they are derived from the pods."""
+    """Count the Job's succeeded and failed pods, both those in its status and those that have ended since.
+
+    `past` has the failures that earlier reconciliations counted for the backoff. If it is None, they are derived from
+    the pods that still exist.
+    """
     status = status_of(job)
     uncounted = status.get("uncountedTerminatedPods") or {}
     recorded = {uid for outcome in ("succeeded", "failed") for uid in uncounted.get(outcome) or ()}
@@ -76,13 +82,11 @@ def observe(job: Object, pods: JobPods, past: Failures | None) -> Count:
         )
     verdicts = [match_failure_policy(job, pod) for pod in failed]
     done, failed_indexes = _indexes(job, countable)
+    succeeded_in_status = (status.get("succeeded") or 0) + len(uncounted.get("succeeded") or ())
+    failed_in_status = (status.get("failed") or 0) + len(uncounted.get("failed") or ())
     return Count(
-        succeeded=len(done)
-        if is_indexed(job)
-        else (status.get("succeeded") or 0) + len(uncounted.get("succeeded") or ()) + len(succeeded),
-        failed=(status.get("failed") or 0)
-        + len(uncounted.get("failed") or ())
-        + sum(verdict.action != IGNORE for verdict in verdicts),
+        succeeded=len(done) if is_indexed(job) else succeeded_in_status + len(succeeded),
+        failed=failed_in_status + sum(verdict.action != IGNORE for verdict in verdicts),
         done=done,
         failed_indexes=failed_indexes,
         held=_held(job, pods, countable, done | failed_indexes),
@@ -132,27 +136,34 @@ def _held(job: Object, pods: JobPods, countable: Sequence[Object], finished: fro
         index = index_of(pod)
         if index is None or index in finished or index in pods.active_indexes or not has_failed(job, pod):
             continue
-        if index not in held or _generation(held[index]) <= _generation(pod):
+        if index not in held or _attempt_order(held[index]) <= _attempt_order(pod):
             held[index] = pod
     return held
 
 
-def _generation(pod: Object) -> tuple[int, float]:
+def _attempt_order(pod: Object) -> tuple[int, float]:
+    """Return the sort key for the failed pods of one index: a later attempt is greater."""
     return all_failures_of(pod), finished_at_s(pod)
 
 
 @dataclass(frozen=True, slots=True)
 class Tracked:
-    """`release`: pods that may lose their finalizer once the status is written; `complete`: whether these are all."""
+    """The result of `track`.
+
+    The pods in `release` may lose their finalizer once the status is written. `complete` is False if more pods are due,
+    but must wait for the next reconciliation.
+    """
 
     release: list[Object]
     complete: bool
 
 
 def track(job: Object, pods: Sequence[Object], status: Object, count: Count, *, ending: bool, failing: bool) -> Tracked:
-    """Advance every finished pod by one state, and update `status` accordingly.
+    """Update the pod counters in `status`, and return the pods that may then lose their finalizer.
 
-    When the Job ends, pods that still run are released; if the Job fails they count as failed.
+    A uid in `uncountedTerminatedPods` whose pod has lost its finalizer moves into `succeeded` or `failed`. The uids of
+    newly finished pods are added there. If the Job is `ending`, pods that still run are released too; if it is
+    `failing`, they count as failed.
     """
     uncounted = status.get("uncountedTerminatedPods") or {}
     with_finalizer = {uid_of(pod) for pod in pods if is_tracked(pod)}
@@ -186,7 +197,7 @@ def track(job: Object, pods: Sequence[Object], status: Object, count: Count, *, 
 
 
 def _outcome(job: Object, pod: Object, *, failed: bool) -> str:
-    """The counter under which the pod's uid must be recorded; empty for none."""
+    """Return the list in `uncountedTerminatedPods` for the pod's uid: "succeeded", "failed", or "" for neither."""
     if phase(pod) == "Succeeded":
         return "" if is_indexed(job) else "succeeded"
     if not failed or not has_valid_index(job, pod):

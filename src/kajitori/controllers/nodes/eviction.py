@@ -18,9 +18,10 @@ from kajitori.kit.cache import BoundedCache
 
 
 def pod_toleration_s(pod: Object, taints: Sequence[Object]) -> float | None:
-    """The seconds that the pod may stay with these taints: 0 if it does not tolerate one of them, None for ever.
+    """Return for how many seconds the pod tolerates these taints.
 
-    If several tolerations fit a taint, the first one counts.
+    That is 0 if it does not tolerate one of them, and None if it tolerates all for ever. If several tolerations match a
+    taint, the first one counts.
     """
     timeout: list[float] = []
     for taint in taints:
@@ -57,14 +58,14 @@ def with_condition(pod: Object, condition: Object) -> Object:
 
 
 class TaintedSince(NamedTuple):
-    """The time since which a pod and the taints that will evict it are both known (monotonic)."""
+    """Records since when a pod has been on a node with taints that will evict it. `since_s` is a monotonic time."""
 
     uid: str
     since_s: float
     came: bool = False
     """Whether the taints were there first: the pod was then bound by its `nodeName`, not by a scheduler."""
     pod_toleration_s: float | None = None
-    """How long the pod may stay, once that is settled. Another taint that it bears for a while does not change it."""
+    """How long the pod may stay, as first computed. A further taint that it tolerates for a time changes nothing."""
 
 
 class Replacements:
@@ -75,28 +76,34 @@ class Replacements:
     """
 
     def __init__(self) -> None:
-        self._lost: BoundedCache[tuple[str, str], tuple[float, int]] = BoundedCache(OWNERS_MAX)
+        self._evictions: BoundedCache[tuple[str, str], tuple[float, int]] = BoundedCache(OWNERS_MAX)
         """Maps a node and an owner's uid to the time of the last eviction and the number of replacements in a row."""
 
-    def pause_s(self, pod: Object, met: TaintedSince) -> float:
-        lost_s, row = self._last(pod, met.since_s)
-        return REPLACED.delay_s(row + 1) if _replaces(pod, met, lost_s) else 0.0
+    def pause_s(self, pod: Object, tainted: TaintedSince) -> float:
+        """Return how long to delay the pod's eviction: a growing backoff if it replaces an evicted pod, otherwise 0."""
+        evicted_s, in_a_row = self._last(pod, tainted.since_s)
+        return REPLACED.delay_s(in_a_row + 1) if _replaces(pod, tainted, evicted_s) else 0.0
 
-    def note(self, pod: Object, met: TaintedSince, now_s: float) -> None:
+    def note(self, pod: Object, tainted: TaintedSince, now_s: float) -> None:
         """Record the eviction of a pod."""
-        lost_s, row = self._last(pod, now_s)
-        self._lost[_place(pod)] = (now_s, row + _replaces(pod, met, lost_s))
+        evicted_s, in_a_row = self._last(pod, now_s)
+        self._evictions[_node_and_owner(pod)] = (now_s, in_a_row + _replaces(pod, tainted, evicted_s))
 
     def _last(self, pod: Object, now_s: float) -> tuple[float, int]:
-        lost_s, row = self._lost.get(_place(pod), (math.inf, 0))
-        return (lost_s, row) if now_s < lost_s + FORGOTTEN_S else (math.inf, 0)
+        """Return when the pod's owner last had a pod evicted from this node, and the number of replacements in a row.
+
+        Without a recent eviction, they are infinity and 0.
+        """
+        evicted_s, in_a_row = self._evictions.get(_node_and_owner(pod), (math.inf, 0))
+        return (evicted_s, in_a_row) if now_s < evicted_s + FORGOTTEN_S else (math.inf, 0)
 
 
-def _replaces(pod: Object, met: TaintedSince, lost_s: float) -> bool:
-    return met.came and controller_of(pod) is not None and lost_s <= met.since_s
+def _replaces(pod: Object, tainted: TaintedSince, evicted_s: float) -> bool:
+    """Whether the pod replaces one that was evicted at `evicted_s`: its owner put it on the tainted node since."""
+    return tainted.came and controller_of(pod) is not None and evicted_s <= tainted.since_s
 
 
-def _place(pod: Object) -> tuple[str, str]:
+def _node_and_owner(pod: Object) -> tuple[str, str]:
     return node_name(pod), (controller_of(pod) or {}).get("uid", "")
 
 
@@ -109,9 +116,9 @@ class TaintEvictionController(Controller):
         self.pods = context.informer(POD)
         self.pods.add_index(BY_NODE, pod_node)
         self.events = context.recorder(self.name)
-        self._met: dict[ObjectKey, TaintedSince] = {}
-        """Pods that will be evicted. Their toleration counts from the meeting, not from the taint's `timeAdded`, so
-        that a pod on a node that has long been tainted has its full time too.
+        self._tainted_since: dict[ObjectKey, TaintedSince] = {}
+        """Pods that will be evicted. A toleration counts from when both the pod and the taint were seen, not from
+        the taint's `timeAdded`, so that a new pod on a node that has long been tainted gets its full time too.
         """
         self._replacements = Replacements()
         self._evicting: set[str] = set()
@@ -131,7 +138,7 @@ class TaintEvictionController(Controller):
 
     def attach(self) -> None:
         self.nodes.subscribe(self._note_taints)
-        self.pods.subscribe(self._meet)
+        self.pods.subscribe(self._on_pod_added)
         super().attach()
 
     def _note_taints(self, kind: WatchEventType, node: Object, _old: Object | None) -> None:
@@ -140,48 +147,53 @@ class TaintEvictionController(Controller):
         else:
             self._evicting.discard(name_of(node))
 
-    def _meet(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
+    def _on_pod_added(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
+        """Record a new pod that appears on a node whose taints will evict it."""
         if not self._evicting or kind is not WatchEventType.ADDED:
             return
         node = self.nodes.get(ObjectKey("", node_name(pod)))
         if node is not None and pod_toleration_s(pod, no_execute(node)) is not None:
-            self._met[key_of(pod)] = TaintedSince(uid_of(pod), self.clock.monotonic(), came=True)
+            self._tainted_since[key_of(pod)] = TaintedSince(uid_of(pod), self.clock.monotonic(), came=True)
 
     def _tainted(self, pod: Object) -> list[ObjectKey]:
-        return [key_of(pod)] if node_name(pod) in self._evicting or (self._met and key_of(pod) in self._met) else []
+        """Return the pod's key if its node has a NoExecute taint, or if its eviction is pending."""
+        is_pending = bool(self._tainted_since) and key_of(pod) in self._tainted_since
+        return [key_of(pod)] if is_pending or node_name(pod) in self._evicting else []
 
     def _on_node(self, node: Object) -> list[ObjectKey]:
         return [key_of(pod) for pod in self.pods.by_index(BY_NODE, name_of(node))]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         pod = self.pods.get(key)
-        if pod is None or self._met.get(key, TaintedSince(uid_of(pod), 0.0)).uid != uid_of(pod):
+        recorded = self._tainted_since.get(key)
+        if pod is None or (recorded is not None and recorded.uid != uid_of(pod)):
             self._cancel(key)
         node = self.nodes.get(ObjectKey("", node_name(pod))) if pod is not None else None
         if pod is None or node is None or is_deleting(pod):
             return None
         now_s = self.clock.monotonic()
-        met = self._met.get(key) or TaintedSince(uid_of(pod), now_s)
-        left_s = pod_toleration_s(pod, no_execute(node))
-        if not left_s:
+        tainted = self._tainted_since.get(key) or TaintedSince(uid_of(pod), now_s)
+        toleration_s = pod_toleration_s(pod, no_execute(node))
+        if toleration_s is None:  # the pod may stay for ever
             self._cancel(key)
-        if left_s is None:
             return None
-        if left_s and met.pod_toleration_s is not None:
-            left_s = met.pod_toleration_s
-        due_s = met.since_s + max(left_s, self._replacements.pause_s(pod, met))
-        self._met[key] = met._replace(pod_toleration_s=left_s or None)
+        if toleration_s == 0:  # an immediate eviction replaces one that was scheduled
+            self._cancel(key)
+        elif tainted.pod_toleration_s is not None:  # an eviction that is scheduled keeps its time
+            toleration_s = tainted.pod_toleration_s
+        due_s = tainted.since_s + max(toleration_s, self._replacements.pause_s(pod, tainted))
+        self._tainted_since[key] = tainted._replace(pod_toleration_s=toleration_s or None)
         if due_s > now_s:
             return due_s - now_s
         await self._evict(pod)
-        self._met.pop(key, None)
-        self._replacements.note(pod, met, now_s)
+        self._tainted_since.pop(key, None)
+        self._replacements.note(pod, tainted, now_s)
         return None
 
     def _cancel(self, key: ObjectKey) -> None:
         """Forget a pod, and record an event if its eviction was pending. The pod itself may be gone."""
-        met = self._met.pop(key, None)
-        if met is not None and met.pod_toleration_s is not None:
+        tainted = self._tainted_since.pop(key, None)
+        if tainted is not None and tainted.pod_toleration_s is not None:
             pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": key.namespace, "name": key.name}}
             self.events.event(pod, "Normal", "TaintManagerEviction", f"Cancelling deletion of Pod {key}")
 

@@ -38,7 +38,7 @@ def is_ready(node: Object) -> bool:
 
 
 def silent_status(node: Object, now_s: float) -> Object:
-    """The status of a node that has stopped reporting."""
+    """Return the status for a node that has stopped reporting: Ready and the pressure conditions become Unknown."""
     status = {**status_of(node)}
     now = timestamp(now_s)
     conditions = [dict(c) for c in status.get("conditions") or ()]
@@ -82,21 +82,23 @@ def taints_for(node: Object, *, evicting: bool, now_s: float) -> list[Object]:
 
 
 def wants_eviction(node: Object) -> bool:
-    """Whether the node's pods should leave. No pod leaves a node that has never reported its state."""
+    """Whether the node's pods should be evicted: it has a Ready condition, and that is not True."""
     return condition_of(node, "Ready") is not None and not is_ready(node)
 
 
 def is_evicting(node: Object) -> bool:
+    """Whether the node already has the NoExecute taint for being not ready or unreachable."""
     return any(_is_ours(taint) and taint["effect"] == "NoExecute" for taint in node["spec"].get("taints") or ())
 
 
 def missing_labels(node: Object) -> dict[str, str]:
-    """Labels with their old names, by which charts still select nodes."""
+    """Return the deprecated beta labels for OS and architecture that the node lacks. Charts still select by them."""
     labels = labels_of(node)
     return {old: labels[new] for new, old in _OLD_LABELS.items() if new in labels and labels.get(old) != labels[new]}
 
 
 def _keys(node: Object) -> list[str]:
+    """Return the keys of the taints that the node's conditions and `spec.unschedulable` call for."""
     keys = []
     for condition in status_of(node).get("conditions") or ():
         key = _BY_CONDITION.get(condition["type"], {}).get(condition["status"])

@@ -12,8 +12,10 @@ from kajitori.controllers.controller import Controller, Source, own
 
 
 class Ranges:
-    """The cluster's network in numbered parts of equal size. `taken` counts the networks that overlap with each part,
-    because nodes may have brought networks of another size.
+    """Divides the cluster's pod network into numbered subnets of equal size, and tracks which of them are in use.
+
+    `_taken` counts the node networks that overlap each subnet, because a node may already have a network of another
+    size.
     """
 
     def __init__(self, cluster: str, prefix_length: int) -> None:
@@ -45,6 +47,7 @@ class Ranges:
         return f"{self._whole.network_address + self._lowest * self._size}/{self._prefix_length}"
 
     def _parts(self, cidr: str) -> range:
+        """Return the numbers of the subnets that overlap this network."""
         network = ip_network(cidr, strict=False)
         if network.version != self._whole.version or not network.overlaps(self._whole):
             return range(0)
@@ -54,7 +57,7 @@ class Ranges:
 
 
 class NodeIpamController(Controller):
-    """This controller has one worker, so that two nodes cannot get the same network."""
+    """Assigns `podCIDRs` to nodes. It has one worker, so that two nodes cannot get the same network."""
 
     name = "node-ipam-controller"
     workers = 1
@@ -76,7 +79,7 @@ class NodeIpamController(Controller):
         super().attach()
 
     def _account(self, kind: WatchEventType, node: Object, old: Object | None) -> None:
-        """Keep the record of taken pod ranges equal to the nodes. A freed range lets waiting nodes try again."""
+        """Update the record of used pod networks after a node's event. If one is freed, requeue the nodes that wait."""
         before = _cidrs(old) if old else []
         after = [] if kind is WatchEventType.DELETED else _cidrs(node)
         if before != after:

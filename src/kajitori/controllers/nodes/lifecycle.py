@@ -52,7 +52,7 @@ class NodeLifecycleController(Controller):
         """The time of each node's last sign of life, by this process's own clock: the nodes' clocks do not matter."""
         self._known: dict[str, Object] = {}
         self._zones = Zones(context.settings.eviction_rates)
-        self._turns: dict[str, EvictionQueue] = {}
+        self._eviction_queues: dict[str, EvictionQueue] = {}
         self._evictions = Counter("node_collector_evictions_total", "Nodes whose pods were evicted.", "zone")
         context.metrics.register(*metrics(self._zones), self._evictions.family)
 
@@ -96,32 +96,38 @@ class NodeLifecycleController(Controller):
         self._seen_s[name] = self.clock.monotonic()
 
     async def reconcile(self, key: ObjectKey) -> float | None:
+        """Mark a node as Unknown if its heartbeats have stopped, and update its taints and its pods' readiness.
+
+        Returns the seconds until its heartbeat or its eviction must be checked again.
+        """
         node = self.nodes.get(key)
         self._report_registration(key.name, node)
         if node is None:
             return None
         now_s, grace_s = self.clock.monotonic(), self._grace_s(node)
         silence_s = now_s - self._seen_s.setdefault(key.name, now_s)
-        suspicious_s = max(0.0, grace_s - SUSPICION_S)
-        if silence_s >= suspicious_s:
+        probe_after_s = max(0.0, grace_s - SUSPICION_S)
+        if silence_s >= probe_after_s:
+            # This raises if the API server is down, so that its outage is not taken for one of the node.
             await self._check_api_server(key.name)
         if silence_s >= grace_s:
             node = await self._declare_silent(node)
-        turn_s = self._turn_s(node)
-        await self._mark(node, evicting=turn_s == 0)
+        eviction_delay_s = self._eviction_delay_s(node)
+        is_eviction_due = eviction_delay_s == 0
+        await self._update_taints_and_labels(node, evicting=is_eviction_due)
         if not is_ready(node):
             await self._unready_pods(node)
-        if silence_s < suspicious_s:
-            check_in_s = suspicious_s - silence_s
+        if silence_s < probe_after_s:
+            check_in_s = probe_after_s - silence_s
         elif silence_s < grace_s:
             check_in_s = grace_s - silence_s
         else:
             check_in_s = math.inf  # a silent node needs no timer: its next report is an event
-        again_s = min(check_in_s, turn_s or math.inf)
+        again_s = check_in_s if is_eviction_due else min(check_in_s, eviction_delay_s)
         return None if again_s == math.inf else again_s
 
     def _report_registration(self, name: str, node: Object | None) -> None:
-        """Record an event when a node appears or, as None, is gone."""
+        """Record an event if the node is new or was deleted. `node` is None after its deletion."""
         known = self._known.pop(name, None)
         if node is not None:
             self._known[name] = node
@@ -129,37 +135,44 @@ class NodeLifecycleController(Controller):
                 message = f"Node {name} event: Registered Node {name} in Controller"
                 self.events.event(node, "Normal", "RegisteredNode", message)
         elif known is not None:
-            self._leave_turns(name)
+            self._leave_eviction_queues(name)
             message = f"Node {name} event: Removing Node {name} from Controller"
             self.events.event(known, "Normal", "RemovingNode", message)
 
     def _grace_s(self, node: Object) -> float:
-        """How long the node may be silent. One that has never reported gets the time for a start."""
+        """Return how long the node may go without a heartbeat.
+
+        Before its first status, the startup grace period applies.
+        """
         settings = self.context.settings
         return settings.node_grace_s if condition_of(node, "Ready") else settings.node_startup_grace_s
 
-    def _turn_s(self, node: Object) -> float:
-        """0 when the node's pods are to leave, now or already; otherwise the seconds until to ask again."""
+    def _eviction_delay_s(self, node: Object) -> float:
+        """Return the seconds until the node may get the NoExecute taint that evicts its pods.
+
+        Unhealthy nodes wait in a rate-limited queue for each zone. The delay is 0 if the node may be tainted now or is
+        tainted already, and infinite if it is healthy or evictions are suspended.
+        """
         zone, name = zone_of(node), name_of(node)
         if self._zones.all_down or not wants_eviction(node):
-            self._leave_turns(name)
+            self._leave_eviction_queues(name)
             return math.inf
         if is_evicting(node):
             return 0.0
-        self._leave_turns(name, but=zone)
-        turns = self._turns.setdefault(zone, EvictionQueue())
-        wait_s = turns.ask(name, self._zones.rate(zone), self.clock.monotonic())
+        self._leave_eviction_queues(name, but=zone)
+        queue = self._eviction_queues.setdefault(zone, EvictionQueue())
+        wait_s = queue.ask(name, self._zones.rate(zone), self.clock.monotonic())
         if wait_s == 0:
             self._evictions.add(zone)
         return wait_s
 
-    def _leave_turns(self, name: str, *, but: str | None = None) -> None:
-        """Take the node out of the eviction queue of every zone, `but` one."""
-        for zone, turns in self._turns.items():
+    def _leave_eviction_queues(self, name: str, *, but: str | None = None) -> None:
+        """Remove the node from the eviction queues of all zones, except from that of the zone `but`."""
+        for zone, queue in self._eviction_queues.items():
             if zone != but:
-                turns.leave(name)
+                queue.leave(name)
 
-    async def _mark(self, node: Object, *, evicting: bool) -> None:
+    async def _update_taints_and_labels(self, node: Object, *, evicting: bool) -> None:
         """Update the node's taints and labels according to its conditions."""
         taints = taints_for(node, evicting=evicting, now_s=self.clock.now())
         meta: Object = {"resourceVersion": node["metadata"]["resourceVersion"]}
@@ -169,8 +182,11 @@ class NodeLifecycleController(Controller):
             await self.writes.patch(NODE, node, {"metadata": meta, "spec": {"taints": taints or None}})
 
     async def _check_api_server(self, name: str) -> None:
-        """Check that the API server responds: while it does not, nodes only seem silent, and their time starts
-        again."""
+        """Request the node, to check that the API server responds.
+
+        If it does not, no node can send heartbeats. Then the grace periods of all nodes start again, and the error is
+        raised.
+        """
         try:
             await self.client.get(NODE, name)
         except NotFound:

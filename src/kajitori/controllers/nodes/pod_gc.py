@@ -45,6 +45,7 @@ class PodGarbageCollector(Controller):
         super().attach()
 
     def _end(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
+        """Handle a pod's event: forget a missing node after its last pod, and schedule a count when a pod has ended."""
         if kind is WatchEventType.DELETED:
             self._forget_node(node_name(pod))
         if self.context.settings.terminated_pods_max > 0 and kind is not WatchEventType.DELETED and is_terminal(pod):
@@ -69,11 +70,13 @@ class PodGarbageCollector(Controller):
         )
 
     def _suspicious(self, pod: Object) -> list[ObjectKey]:
+        """Return the pod's key if no kubelet may be there to finish the pod, so that this controller must check it."""
         node = node_name(pod)
-        keys = [key_of(pod)] if (is_deleting(pod) if not node else self._node(node) is None) else []
-        if node and is_deleting(pod) and self._is_out_of_service(node):
-            keys.append(key_of(pod))
-        return keys
+        if not node:
+            return [key_of(pod)] if is_deleting(pod) else []
+        is_node_gone = self._node(node) is None
+        is_stuck_terminating = is_deleting(pod) and self._is_out_of_service(node)
+        return [key_of(pod)] if is_node_gone or is_stuck_terminating else []
 
     def _node(self, name: str) -> Object | None:
         return self.nodes.get(ObjectKey("", name))

@@ -17,11 +17,16 @@ APPLIED = "kajitori.io/applied-node-options"
 
 
 def options_patch(node: Object, labels: Mapping[str, str], taints: Sequence[Mapping[str, str]]) -> Object | None:
-    """The patch that replaces the labels and taints of earlier options by these; None if they are the same."""
+    """Return the patch that gives a node the labels and taints of `--node-label` and `--node-taint`.
+
+    It removes those that earlier options set, which the annotation APPLIED lists. Returns None if the options are
+    unchanged.
+    """
     wanted = [f"{key}={value}" for key, value in labels.items()]
     wanted += [f"{each['key']}={each.get('value', '')}:{each['effect']}" for each in taints]
     if (before := annotations_of(node).get(APPLIED, "").split()) == wanted:
         return None
+    # Pairs of key and effect, from "key=value:effect". A label has no effect.
     owned = {(text.partition("=")[0], text.partition(":")[2]) for text in (*before, *wanted)}
     kept = [each for each in node["spec"].get("taints") or () if (each["key"], each["effect"]) not in owned]
     metadata = {

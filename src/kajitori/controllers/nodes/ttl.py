@@ -46,7 +46,8 @@ class NodeTtlController(Controller):
                 self.queue.add(ObjectKey("", name_of(node)))
 
     async def reconcile(self, key: ObjectKey) -> float | None:
-        node, wanted = self.nodes.get(key), str(_STEPS[self._step][2])
+        _, _, ttl_s = _STEPS[self._step]
+        node, wanted = self.nodes.get(key), str(ttl_s)
         if node is not None and annotations_of(node).get(ANNOTATION) != wanted:
             await self.writes.patch(NODE, node, {"metadata": {"annotations": {ANNOTATION: wanted}}})
         return None

@@ -43,7 +43,7 @@ class Zone:
 
 
 def zone_of(node: Object) -> str:
-    """Region and zone, joined as upstream does it; empty without both."""
+    """Return the node's region and zone, joined into one key as upstream does; "" if it has neither label."""
     labels = labels_of(node)
     region, zone = (next((labels[key] for key in keys if key in labels), "") for keys in (_REGIONS, _ZONES))
     return f"{region}:\0:{zone}" if region or zone else ""
@@ -79,11 +79,11 @@ class Zones:
 
     @property
     def all_down(self) -> bool:
-        """Whether no node is ready anywhere: then the fault is more likely on this side, and no pod is evicted."""
+        """Whether no node is ready in any zone. The fault is then likely the control plane's, so no pod is evicted."""
         return all(zone.unready == zone.nodes for zone in self._zones.values())
 
     def rate(self, name: str) -> float:
-        """The number of this zone's nodes per second whose pods may begin to leave."""
+        """Return the zone's eviction rate: how many of its nodes per second may be tainted with NoExecute."""
         zone = self._zones.get(name, Zone())
         if self.all_down:
             return 0.0
@@ -92,26 +92,30 @@ class Zones:
         return self._rates.secondary if zone.nodes > self._rates.large_zone else 0.0
 
     def policy(self) -> tuple[bool, dict[str, float]]:
-        """The parts of this state on which decisions about other nodes depend."""
+        """Return `all_down` and the eviction rate of each zone.
+
+        When they change, unready nodes must be checked again.
+        """
         return self.all_down, {name: self.rate(name) for name in self._zones}
 
 
 class EvictionQueue:
-    """Lets the nodes of one zone take turns, in the order in which they came."""
+    """The unhealthy nodes of one zone that wait for their NoExecute taint, first in, first out."""
 
     def __init__(self) -> None:
         self._waiting: dict[str, None] = {}
         self._last_s = -math.inf
 
     def ask(self, name: str, rate: float, now_s: float) -> float:
-        """Take this node's turn if it has come, and return 0; otherwise return the seconds after which to ask again
-        (infinite: not before the rate changes).
+        """Queue the node if it is new, and return the seconds that it must still wait at `rate` nodes per second.
+
+        If that is 0, the node leaves the queue and the caller taints it. At a rate of 0 the wait is infinite.
         """
         self._waiting.setdefault(name)
         if rate <= 0:
             return math.inf
-        place = next(place for place, other in enumerate(self._waiting) if other == name)
-        wait_s = max(0.0, self._last_s + 1 / rate - now_s) + place / rate
+        position = next(position for position, other in enumerate(self._waiting) if other == name)
+        wait_s = max(0.0, self._last_s + 1 / rate - now_s) + position / rate
         if wait_s <= 0:
             del self._waiting[name]
             self._last_s = now_s

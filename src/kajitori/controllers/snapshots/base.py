@@ -61,12 +61,16 @@ class SnapshotLoop(Controller):
         return obj if FINALIZER in present else await self._set_finalizers(kind, obj, [*present, FINALIZER])
 
     async def release(self, kind: Resource, obj: Object) -> None:
-        """Also removes the finalizers of upstream's snapshot-controller, which leaves some of them to the driver."""
+        """Remove this controller's finalizer, and also those of upstream's snapshot-controller.
+
+        That controller expects the CSI driver to remove some of them, and local-path volumes have no driver.
+        """
         kept = [name for name in finalizers_of(obj) if name != FINALIZER and not name.startswith(_UPSTREAM_FINALIZERS)]
         if kept != finalizers_of(obj):
             await self._set_finalizers(kind, obj, kept)
 
     async def disown(self, kind: Resource, obj: Object) -> None:
+        """Remove only this controller's finalizer."""
         if FINALIZER in finalizers_of(obj):
             await self._set_finalizers(kind, obj, [name for name in finalizers_of(obj) if name != FINALIZER])
 
@@ -75,7 +79,10 @@ class SnapshotLoop(Controller):
         return await self.writes.patch(kind, obj, {"metadata": metadata})
 
     async def report(self, obj: Object, problem: Problem) -> None:
-        """An error that another controller wrote stays: otherwise the two would overwrite each other forever."""
+        """Report a problem in an event and in `status.error`, unless it is there already.
+
+        An error that another controller wrote is not replaced, because the two would overwrite each other forever.
+        """
         status, message = status_of(obj), f"{ERROR_PREFIX}{problem}"
         present = (status.get("error") or {}).get("message") or ERROR_PREFIX
         if present == message:

@@ -96,6 +96,10 @@ class SnapshotBinder(SnapshotLoop):
         return False
 
     def _note_unhandled(self, snapshot: Object) -> float | None:
+        """Warn about a snapshot that no controller has touched within UNHANDLED_S.
+
+        Until then, return the seconds left.
+        """
         if snapshot.get("status") or finalizers_of(snapshot):
             return None
         wait_s = parse_timestamp(snapshot["metadata"]["creationTimestamp"]) + UNHANDLED_S - self.clock.now()
@@ -105,14 +109,17 @@ class SnapshotBinder(SnapshotLoop):
         return None
 
     async def _with_class(self, snapshot: Object) -> Object:
-        """Sets the default class, which is created when it is first needed. Raises Problem."""
+        """Return the snapshot with a VolumeSnapshotClass: one that names none is given the default class.
+
+        The built-in class is created when it is first needed. Raises Problem.
+        """
         if not _by_claim(snapshot) or _bound_name(snapshot):
             raise Problem(f"VolumeSnapshotContent {snapshots.content_name(snapshot)} is missing")
         named = snapshot["spec"].get("volumeSnapshotClassName")
         ours = [each for each in self.catalog.all(SNAPSHOT_CLASS) if each["driver"] == local_path.PROVISIONER]
         defaults = [name_of(c) for c in ours if annotations_of(c).get(snapshots.DEFAULT_CLASS_ANNOTATION) == "true"]
-        is_wanted = named == local_path.CLASS or not (named or defaults)
-        if is_wanted and self.catalog.get(SNAPSHOT_CLASS, local_path.CLASS) is None:
+        needs_builtin_class = named == local_path.CLASS or not (named or defaults)
+        if needs_builtin_class and self.catalog.get(SNAPSHOT_CLASS, local_path.CLASS) is None:
             metadata = {"name": local_path.CLASS} if defaults else _DEFAULT_CLASS["metadata"]
             await self.writes.create(SNAPSHOT_CLASS, _typed(SNAPSHOT_CLASS.kind, _DEFAULT_CLASS, metadata=metadata))
             defaults = defaults or [local_path.CLASS]
@@ -163,24 +170,31 @@ class SnapshotBinder(SnapshotLoop):
         return await self.writes.patch(SNAPSHOT_CONTENT, content, patch)
 
     async def _mirror(self, snapshot: Object, content: Object) -> None:
-        """The snapshot-controller writes the same values, and like here keeps a time and a size that are set."""
-        known, is_ready = status_of(content), snapshots.is_ready(content)
+        """Copy the content's readiness, error, creation time and size into the snapshot's status.
+
+        Upstream's snapshot-controller writes the same values. Like it, this never changes a time or a size that is set.
+        """
+        content_status, is_ready = status_of(content), snapshots.is_ready(content)
         status = {key: value for key, value in status_of(snapshot).items() if key != "error"}
         status |= {"boundVolumeSnapshotContentName": name_of(content), "readyToUse": is_ready}
-        if known.get("error"):
-            status["error"] = known["error"]
+        if content_status.get("error"):
+            status["error"] = content_status["error"]
         if is_ready and (data := self.catalog.volume(data_name(content))) is not None:
-            status.setdefault("creationTime", timestamp(known.get("creationTime", 0) // 10**9))
+            status.setdefault("creationTime", timestamp(content_status.get("creationTime", 0) // 10**9))
             status.setdefault("restoreSize", data["spec"]["capacity"]["storage"])
         if status == snapshot.get("status"):
             return
         await self.writes.update_status(SNAPSHOT, snapshot, status)
-        if known.get("error"):
-            self.events.event(snapshot, "Warning", "SnapshotFailed", known["error"].get("message", ""))
+        if content_status.get("error"):
+            self.events.event(snapshot, "Warning", "SnapshotFailed", content_status["error"].get("message", ""))
         elif is_ready:
             self.events.event(snapshot, "Normal", "SnapshotReady", f"Snapshot {key_of(snapshot)} is ready to use.")
 
     async def _delete(self, snapshot: Object, content: Object | None) -> None:
+        """Finish a snapshot's deletion, once no claim is being restored from it.
+
+        With the policy Delete, its content is deleted first.
+        """
         if content is not None and self.catalog.is_needed(snapshot):
             self.events.event(snapshot, "Warning", "SnapshotDeletePending", "Snapshot is being used to restore a PVC")
         elif content is None or content["spec"]["deletionPolicy"] != "Delete":

@@ -34,7 +34,8 @@ class SnapshotContents(SnapshotLoop):
         )
 
     def _of_volume(self, volume: Object) -> list[ObjectKey]:
-        """A volume's directory is named like the volume."""
+        """Return the contents that depend on a volume, or on the volume from which it is being cloned."""
+        # The last segment of a volume's path is the volume's name.
         sources = (path.rpartition("/")[2] for path in local_path.being_cloned(volume))
         return self._find(_by_volume, [name_of(volume), *sources])
 
@@ -72,7 +73,11 @@ class SnapshotContents(SnapshotLoop):
         return None
 
     async def _create(self, content: Object) -> Object:
-        """A snapshot that was ready once is never taken again. Raises Problem."""
+        """Create the PersistentVolume into which the content's source is copied, and return it.
+
+        Raises Problem if the source cannot be copied, or if the content was ready before: a snapshot is never taken a
+        second time.
+        """
         handle = content["spec"]["source"].get("volumeHandle")
         if not handle or status_of(content).get("snapshotHandle"):
             raise Problem(f'the snapshot "{data_name(content)}" does not exist: see `kubectl get pv`')
@@ -109,40 +114,48 @@ class SnapshotContents(SnapshotLoop):
         return node
 
     async def _show(self, content: Object, data: Object) -> None:
-        """Backup tools let an application continue once there is a handle or a time, so both wait for the copy."""
+        """Write the content's status from the state of `data`, the volume that holds its copy.
+
+        Raises Problem. `snapshotHandle` and `creationTime` are set only when the copy is complete, because backup tools
+        resume the application as soon as they see either.
+        """
         if not is_deleting(data):
             await self.protect(PERSISTENT_VOLUME, data)
-        notes = annotations_of(data)
+        annotations = annotations_of(data)
         status: Object = {"readyToUse": False}
-        if local_path.NEW_ANNOTATION not in notes:
+        if local_path.NEW_ANNOTATION not in annotations:
             status = {
                 "readyToUse": True,
                 "snapshotHandle": name_of(data),
                 "restoreSize": quantity.value(data["spec"]["capacity"]["storage"]),
                 "creationTime": status_of(content).get("creationTime") or int(self.clock.now()) * 10**9,
             }
-        elif failure := notes.get(local_path.FAILURE_ANNOTATION):
+        elif failure := annotations.get(local_path.FAILURE_ANNOTATION):
             raise Problem(f"{failure}; retrying")
         else:
-            self._node_of(data)
+            self._node_of(data)  # raises Problem if the node that must make the copy is gone
         await self.writes.update_status(SNAPSHOT_CONTENT, content, status)
 
     def _holds_data(self, content: Object) -> bool:
+        """Whether the content still needs its data: it is not being deleted, or its snapshot is still needed."""
         key = snapshots.snapshot_key(content)
         snapshot = self.catalog.get(SNAPSHOT, key.name, key.namespace)
         is_bound = snapshot is not None and snapshots.is_bound(snapshot, content) and self.catalog.is_needed(snapshot)
         return is_bound or not is_deleting(content)
 
     async def _delete(self, content: Object, data: Object | None) -> None:
-        """Several contents may have one handle. The last decides about the data."""
+        """Finish the deletion of a content, and delete `data`, the volume with its copy, if nothing else needs that.
+
+        Several contents may share the volume. A complete copy is kept if any of them has the policy Retain.
+        """
         if self._holds_data(content):
             return
-        last = self.catalog.find(SNAPSHOT_CONTENT, _by_volume, data_name(content))
-        if data is not None and not any(map(self._holds_data, last)):
+        sharing = self.catalog.find(SNAPSHOT_CONTENT, _by_volume, data_name(content))
+        if data is not None and not any(map(self._holds_data, sharing)):
             if self.catalog.is_being_copied(data):
                 return
             await self.release(PERSISTENT_VOLUME, data)
-            is_retained = any(each["spec"]["deletionPolicy"] == "Retain" for each in last)
+            is_retained = any(each["spec"]["deletionPolicy"] == "Retain" for each in sharing)
             if not is_retained or local_path.NEW_ANNOTATION in annotations_of(data):
                 await self.writes.delete(PERSISTENT_VOLUME, data)
         await self.release(SNAPSHOT_CONTENT, content)

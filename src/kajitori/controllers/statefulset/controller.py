@@ -45,7 +45,7 @@ class StatefulSetController(Controller):
         self.claims.subscribe(self._on_claim, existing=False)
 
     def _on_claim(self, _change: WatchEventType, claim: Object, _old: Object | None) -> None:
-        """Have the next reconcile check the claims of the pod that this one belongs to."""
+        """Mark the pod of a changed claim as changed, so that the next reconciliation checks that pod's claims."""
         for name in identity.possible_pod_names(claim):
             if pod := self.context.get(POD, ObjectKey(namespace_of(claim), name)):
                 self.pods.note(pod)
@@ -68,7 +68,8 @@ class StatefulSetController(Controller):
         current = status_of(statefulset).get("currentRevision") or ""
         revisions = Revisions(current if current in past else name_of(update), name_of(update))
         actions = plan(statefulset, members, revisions)
-        # The claims come first: once a surplus pod is gone, it cannot become the owner that takes its claims along.
+        # Update the claims before deleting pods: with `whenScaled: Delete`, a surplus pod must first become the owner
+        # of its claims, or they would not be deleted with it.
         await self._check_changed_pods(statefulset, members)
         error = await self._carry_out(statefulset, actions, past)
         members = self.pods.of(statefulset)
@@ -172,7 +173,10 @@ class StatefulSetController(Controller):
         return True
 
     async def _settle_claims(self, statefulset: Object, pod: Object, ordinal: int, *, is_condemned: bool) -> bool:
-        """Give a pod's claims the owners that the retention policy requires. Returns whether any had others."""
+        """Set the owners of a pod's claims according to the retention policy.
+
+        Returns whether any claim was changed. `is_condemned` means that a scale-down removes the pod.
+        """
         has_new_owners = False
         for wanted in identity.make_claims(statefulset, ordinal):
             present = self.claims.get(key_of(wanted))

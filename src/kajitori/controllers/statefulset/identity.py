@@ -105,14 +105,16 @@ def make_claims(statefulset: Object, ordinal: int) -> list[Object]:
 def claim_owners(statefulset: Object, claim: Object, pod: Object | None, *, condemned: bool) -> list[Object]:
     """The owners that a claim should have, so that it is deleted when the retention policy says so (KEP-1847).
 
-    A claim of an earlier set or pod with the same name is left alone, and so is one that something else controls.
+    `condemned` means that a scale-down removes the pod. A claim of an earlier set or pod with the same name is left
+    alone, and one that something else controls gets no further owner.
     """
     policy = statefulset["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
     present = list(claim["metadata"].get("ownerReferences") or ())
     ours = {("apps", "StatefulSet", name_of(statefulset)): uid_of(statefulset)}
     if pod is not None:
         ours["", "Pod", name_of(pod)] = uid_of(pod)
-    if any(ours.get(_named(o), o["uid"]) != o["uid"] for o in present):
+    has_earlier_owner = any(_named(o) in ours and ours[_named(o)] != o["uid"] for o in present)
+    if has_earlier_owner:
         return present
     owners = [o for o in present if _named(o) not in ours]
     if any(o.get("controller") for o in owners):

@@ -12,7 +12,7 @@ from kajitori.controllers.tally import Tally
 
 
 class State(NamedTuple):
-    """All that the plan and the status read from one pod."""
+    """The facts about one pod that the StatefulSet's plan and status need."""
 
     revision: str | None
     is_condemned: bool

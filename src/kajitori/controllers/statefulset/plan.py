@@ -32,6 +32,8 @@ Action = Create | Delete
 
 @dataclass(frozen=True, slots=True)
 class Revisions:
+    """The names of two ControllerRevisions: a rolling update moves the pods from `current` to `update`."""
+
     current: str
     update: str
 
@@ -46,7 +48,7 @@ def _strategy(statefulset: Object) -> str:
 
 
 def partition_of(statefulset: Object) -> int:
-    """The number of pods, from the first, that an update leaves alone."""
+    """Return the rolling update's partition: this many pods, from the lowest ordinal, keep the old revision."""
     rolling = (statefulset["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
     return int(rolling.get("partition") or 0)
 
@@ -74,7 +76,7 @@ def plan(statefulset: Object, members: Members, revisions: Revisions) -> list[Ac
 
 
 def _first_gap(members: Members) -> list[int]:
-    """The lowest wanted ordinal that has no healthy pod, if there is one. Everything after it must wait."""
+    """Return a list with the lowest wanted ordinal whose pod is missing or unhealthy; empty if there is none."""
     unhealthy = members.states.select(lambda pod: not pod.is_condemned and not pod.is_healthy)
     return sorted([*islice(_missing(members), 1), *unhealthy])[:1]
 
@@ -119,29 +121,29 @@ def _scale_down_in_order(members: Members) -> list[Action]:
 
 
 def _update(statefulset: Object, members: Members, revisions: Revisions) -> list[Action]:
-    """Replace pods of another revision from the highest ordinal down to the partition.
+    """Return the deletions of the next rolling update step, from the highest ordinal down to the partition.
 
-    The first pod is replaced whatever the state of the others, because the new template may be what repairs them. Only
-    pods that are changing from one revision to the next are waited for; but when several may be replaced at a time,
-    every unavailable pod counts.
+    Only the highest `maxUnavailable` pods that are outdated or unhealthy are considered. The first of them is deleted
+    even if other pods are unavailable, because the new template may be what repairs those. Further healthy pods are
+    deleted only while fewer than `maxUnavailable` are unavailable.
     """
 
     def is_outdated(pod: State) -> bool:
         return pod.revision != revisions.update and not pod.is_deleting
 
-    allowed = max_unavailable(statefulset)
-    floor = first_ordinal(statefulset) + partition_of(statefulset)
+    unavailable_max = max_unavailable(statefulset)
+    lowest_ordinal = first_ordinal(statefulset) + partition_of(statefulset)
     unavailable = members.states.count(lambda pod: not pod.is_condemned and not pod.is_healthy)
     unfinished = members.states.select(lambda pod: not pod.is_condemned and (is_outdated(pod) or not pod.is_healthy))
     actions: list[Action] = []
-    for under_way, ordinal in enumerate(reversed(unfinished)):
+    for position, ordinal in enumerate(reversed(unfinished)):
         state = members.states.state_of(ordinal)
-        if ordinal < floor or under_way >= allowed:
+        if ordinal < lowest_ordinal or position >= unavailable_max:
             break
         if state is None or not is_outdated(state):
             continue
         if state.is_healthy:
-            if under_way and unavailable >= allowed:
+            if position > 0 and unavailable >= unavailable_max:
                 break
             unavailable += 1
         actions.append(Delete(members.pods[ordinal]))
@@ -149,7 +151,7 @@ def _update(statefulset: Object, members: Members, revisions: Revisions) -> list
 
 
 def next_status(statefulset: Object, members: Members, revisions: Revisions, collisions: int | None) -> Object:
-    """The status for these pods."""
+    """Return the StatefulSet's new status. When a rolling update is complete, its revision becomes the current one."""
     count = members.states.count
     ready = count(lambda pod: pod.is_ready)
     updated = count(lambda pod: pod.revision == revisions.update and not pod.is_deleting)

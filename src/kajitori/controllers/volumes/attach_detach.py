@@ -98,13 +98,13 @@ class AttachDetachController(Controller):
             return None
         persistent = sorted(self.volumes.by_index(BY_VOLUME, key.name), key=name_of)
         pods, sources = self._demand_for(volume, persistent)
-        listing = {name_of(node) for node in self.nodes.by_index(BY_VOLUME, key.name)}
-        attachments = self._attachments_of(volume, persistent, {*listing, *pods})
+        listed_on = {name_of(node) for node in self.nodes.by_index(BY_VOLUME, key.name)}
+        attachments = self._attachments_of(volume, persistent, {*listed_on, *pods})
         nodes = {name: node for name in (*attachments, *pods) if (node := self.nodes.get(ObjectKey("", name)))}
         unwanted_s = self._unwanted_s(volume, attachments.keys() - pods.keys())
         seen = Observed(volume, any(map(is_exclusive, persistent)), pods, attachments, nodes, unwanted_s)
         todo = plan(seen)
-        for name in sorted(listing ^ todo.attached):
+        for name in sorted(listed_on ^ todo.attached):
             await self._list(name, volume, is_attached=name in todo.attached)
         for name, is_forced in todo.detach.items():
             # The cache may not show yet that the kubelet has just begun to use the volume.
@@ -118,7 +118,10 @@ class AttachDetachController(Controller):
     def _demand_for(
         self, volume: VolumeId, persistent: Sequence[Object]
     ) -> tuple[dict[str, list[Object]], dict[str, str]]:
-        """The pods that need the volume attached and the PersistentVolume through which they use it, by node."""
+        """Return two maps by node name: the pods that need the volume there, and the PersistentVolume that they use.
+
+        `persistent` are the PersistentVolumes that refer to this CSI volume.
+        """
         pods: dict[str, list[Object]] = {}
         sources: dict[str, str] = {}
         if csi.requires_attachment(self.drivers.get(ObjectKey("", volume.driver))):
@@ -143,7 +146,11 @@ class AttachDetachController(Controller):
                 yield pod
 
     def _attachments_of(self, volume: VolumeId, persistent: Sequence[Object], nodes: set[str]) -> dict[str, Object]:
-        """The attachments by node. Those with other names were created by hand, and are left alone."""
+        """Return the volume's VolumeAttachments by node name.
+
+        They are looked up on `nodes`, and on every node with an attachment of one of the `persistent` volumes. An
+        attachment whose name is not the generated one was created by hand, and is ignored.
+        """
         for each in persistent:
             nodes |= {
                 found["spec"]["nodeName"] for found in self.attachments.by_index(BY_PERSISTENT_VOLUME, name_of(each))
@@ -152,6 +159,10 @@ class AttachDetachController(Controller):
         return {name: attachment for name, attachment in candidates.items() if attachment is not None}
 
     def _unwanted_s(self, volume: VolumeId, nodes: Iterable[str]) -> dict[str, float]:
+        """Record that no pod needs the volume on these nodes.
+
+        Returns, by node, for how many seconds that has been so.
+        """
         now_s, before = self.clock.monotonic(), self._unwanted_since_s.pop(volume, {})
         if since := {name: before.get(name, now_s) for name in nodes}:
             self._unwanted_since_s[volume] = since
@@ -189,7 +200,7 @@ def _claims_of_scheduled(pod: Object) -> list[str]:
 
 
 def _is_terminated(pod: Object) -> bool:
-    """Upstream's `IsPodTerminated`: a deleted pod starts no further containers, even if its node is gone."""
+    """Whether the pod has ended, or is being deleted and has no running container (upstream's `IsPodTerminated`)."""
     status = status_of(pod)
     kinds = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
     states = (each.get("state") or {} for kind in kinds for each in status.get(kind) or ())
@@ -197,6 +208,7 @@ def _is_terminated(pod: Object) -> bool:
 
 
 def _node_facts(node: Object) -> tuple[object, ...]:
+    """Return the fields of a Node whose change can affect an attachment. Few matter while it has no volumes."""
     if not (csi.names_in_use(node) or csi.attached_names(node)):
         return (csi.MANAGED_ANNOTATION in annotations_of(node),)
     taints = spec_of(node).get("taints")

@@ -30,8 +30,9 @@ class AttachEvents:
             for pod in seen.pods[node]:
                 event = _multi_attach(seen, pod, name) if node in blocked else self._progress(seen, node, name)
                 if event is not None and phase(pod) == "Pending":
-                    current.add((uid_of(pod), event[2]))
-                    if (uid_of(pod), event[2]) not in before:
+                    _, _, message = event
+                    current.add((uid_of(pod), message))
+                    if (uid_of(pod), message) not in before:
                         self._recorder.event(pod, *event)
         if current:
             self._reported[seen.volume] = current
@@ -55,7 +56,10 @@ class AttachEvents:
 
 
 def _multi_attach(seen: Observed, pod: Object, name: str) -> tuple[str, str, str]:
-    """Only pods in the same namespace are named."""
+    """Return type, reason and message of the event for a pod whose volume is attached to another node.
+
+    The message names only the pods in this pod's namespace, and counts the others.
+    """
     others = [other for node in seen.attachments for other in seen.pods.get(node, ())]
     local = sorted(name_of(other) for other in others if namespace_of(other) == namespace_of(pod))
     users = [f"pod(s) {', '.join(local)}"] if local else []

@@ -13,7 +13,7 @@ UNMOUNT_TIMEOUT_S = 360.0
 
 @dataclass(frozen=True, slots=True)
 class Observed:
-    """All mappings are by node name."""
+    """The present state of one CSI volume, from which `plan` decides. All mappings are by node name."""
 
     volume: VolumeId
     is_exclusive: bool

@@ -43,7 +43,7 @@ BY_CLASS, BY_VOLUME = "class of a claim without a volume", "volume that a claim 
 
 
 def looking_in(claim: Object) -> list[str]:
-    """The class in which a claim looks for a volume; none when it names a volume."""
+    """Return the index values of a claim that looks for a volume: its storage class, or none if it names a volume."""
     return [] if claim["spec"].get("volumeName") else [class_of(claim)]
 
 
@@ -53,7 +53,7 @@ def _volume_named(claim: Object) -> list[str]:
 
 
 class ClaimBinder(Controller):
-    """This controller has one worker: two claims that look for a volume at the same time would only conflict."""
+    """Binds claims to volumes. It has one worker, because two claims would otherwise compete for the same volume."""
 
     name = "persistentvolume-controller"
     workers = 1
@@ -88,13 +88,17 @@ class ClaimBinder(Controller):
         super().attach()
 
     def _used(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
-        """Requeue a new pod's claims after a while: if the pod still waits for a node, the claim's event names it."""
+        """Requeue a new pod's claims after UNSCHEDULED_S, so that their events name the pod if it has no node yet."""
         if kind is WatchEventType.ADDED and not node_name(pod):
             for key in claims_of(pod):
                 self.queue.add_after(key, UNSCHEDULED_S)
 
     def _interested(self, volume: Object) -> list[ObjectKey]:
-        """The claim to which the volume is bound or reserved; if it is free, the claims that name it, and its class."""
+        """Return the keys to reconcile after a volume's change.
+
+        That is its claim if it is bound or reserved. Otherwise they are the claims that name it, and the key that
+        stands for all unbound claims of its class.
+        """
         ref = volume["spec"].get("claimRef")
         if ref:
             return [ObjectKey(ref.get("namespace", ""), ref["name"])]
@@ -154,7 +158,10 @@ class ClaimBinder(Controller):
             await self._bind(claim, volume)
 
     def _free_volume(self, claim: Object) -> Object | None:
-        """A volume for the claim. If the class waits for a pod, only one that the scheduler has reserved."""
+        """Return a volume to which the claim can be bound, or None.
+
+        With WaitForFirstConsumer, only a volume that is already reserved for the claim qualifies.
+        """
         waits = waits_for_consumer(self.classes.get(ObjectKey("", class_of(claim))))
         return self.free.find(claim, reserved_only=waits)
 
@@ -191,7 +198,7 @@ class ClaimBinder(Controller):
         return "WaitForPodScheduled", f"waiting for {noun} {','.join(waiting)} to be scheduled"
 
     async def _ask_provisioner(self, claim: Object, provisioner: str) -> Object:
-        """Name the provisioner in the claim's annotations, which is its cue. Returns the new claim."""
+        """Annotate the claim with the provisioner's name, which makes that create a volume. Returns the new claim."""
         if provisioner == NO_PROVISIONER:
             message = "no volume plugin matched name: kubernetes.io/no-provisioner"
             self.events.event(claim, "Warning", "ProvisioningFailed", message)

@@ -8,7 +8,7 @@ from kajitori.api.values import quantity
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.volumes.matching import capacity, class_of, modes_of, requested, serves, suits
 
-_Place = tuple[int, str]
+_SizeAndName = tuple[int, str]
 """Capacity and name: volumes are tried in this order."""
 
 
@@ -16,7 +16,7 @@ class FreeVolumes:
     """Updated by informer events. Free volumes are indexed by class, access modes and size, reserved ones by claim."""
 
     def __init__(self) -> None:
-        self._free: dict[str, dict[frozenset[str], list[_Place]]] = {}
+        self._free: dict[str, dict[frozenset[str], list[_SizeAndName]]] = {}
         self._reserved: dict[ObjectKey, dict[str, Object]] = {}
         self._volumes: dict[str, Object] = {}
 
@@ -28,8 +28,10 @@ class FreeVolumes:
             self._add(volume)
 
     def find(self, claim: Object, *, reserved_only: bool = False) -> Object | None:
-        """The volume reserved for the claim, or else a suitable one: that with the fewest access modes, so that volumes
-        with rarer modes stay available to claims that need them, and among these the smallest.
+        """Return the volume that is reserved for the claim, or else the best available one, or None.
+
+        The best one has the fewest access modes, so that volumes with more stay free for claims that need them. Among
+        those, it is the smallest.
         """
         for volume in self._reserved.get(key_of(claim), {}).values():
             if serves(volume, claim):
@@ -40,11 +42,13 @@ class FreeVolumes:
 
     def _large_enough(self, claim: Object) -> Iterator[Object]:
         """The available volumes with the claim's class, access modes and size, in the order of preference."""
-        wanted, shelves = modes_of(claim), self._free.get(class_of(claim), {})
-        for modes in sorted(filter(wanted.issubset, shelves), key=lambda modes: (len(modes), sorted(modes))):
-            places = shelves[modes]
-            for index in range(bisect_left(places, (quantity.parse(requested(claim)).nanos, "")), len(places)):
-                yield self._volumes[places[index][1]]
+        wanted, by_modes = modes_of(claim), self._free.get(class_of(claim), {})
+        for modes in sorted(filter(wanted.issubset, by_modes), key=lambda modes: (len(modes), sorted(modes))):
+            entries = by_modes[modes]
+            first_large_enough = bisect_left(entries, (quantity.parse(requested(claim)).nanos, ""))
+            for index in range(first_large_enough, len(entries)):
+                _, name = entries[index]
+                yield self._volumes[name]
 
     def _add(self, volume: Object) -> None:
         """Index a volume, if it is reserved or available."""
@@ -52,8 +56,8 @@ class FreeVolumes:
         if ref:
             self._reserved.setdefault(_claim_of(ref), {})[name_of(volume)] = volume
         elif status_of(volume).get("phase") == "Available":
-            shelves = self._free.setdefault(class_of(volume), {})
-            insort(shelves.setdefault(modes_of(volume), []), _place(volume))
+            by_modes = self._free.setdefault(class_of(volume), {})
+            insort(by_modes.setdefault(modes_of(volume), []), _size_and_name(volume))
         else:
             return
         self._volumes[name_of(volume)] = volume
@@ -65,12 +69,12 @@ class FreeVolumes:
             if not reserved:
                 del self._reserved[_claim_of(ref)]
         else:
-            shelves = self._free[class_of(volume)]
-            places = shelves[modes_of(volume)]
-            del places[bisect_left(places, _place(volume))]
-            if not places:
-                del shelves[modes_of(volume)]
-            if not shelves:
+            by_modes = self._free[class_of(volume)]
+            entries = by_modes[modes_of(volume)]
+            del entries[bisect_left(entries, _size_and_name(volume))]
+            if not entries:
+                del by_modes[modes_of(volume)]
+            if not by_modes:
                 del self._free[class_of(volume)]
 
 
@@ -78,5 +82,5 @@ def _claim_of(ref: Object) -> ObjectKey:
     return ObjectKey(ref.get("namespace", ""), ref.get("name", ""))
 
 
-def _place(volume: Object) -> _Place:
+def _size_and_name(volume: Object) -> _SizeAndName:
     return quantity.parse(capacity(volume)).nanos, name_of(volume)

@@ -15,7 +15,10 @@ def class_of(obj: Object) -> str:
 
 
 def names_no_class(claim: Object) -> bool:
-    """Whether the claim leaves its class open. An empty class is a choice too, for volumes without a class."""
+    """Whether the claim's storage class is unset.
+
+    An empty string is not unset: it asks for a volume without a class.
+    """
     return ANNOTATION_STORAGE_CLASS not in annotations_of(claim) and claim["spec"].get("storageClassName") is None
 
 

@@ -41,6 +41,8 @@ def claim_values(pod: Object) -> list[str]:
 
 
 class Protection(Controller):
+    """Keeps `finalizer` on every object of `resource`, and removes it from a deleted one that is no longer `in_use`."""
+
     resource: Resource
     finalizer: str
 
@@ -52,10 +54,10 @@ class Protection(Controller):
         if obj is None:
             return None
         finalizers = list(obj["metadata"].get("finalizers") or ())
-        held = self.finalizer in finalizers
-        if not is_deleting(obj) and not held:
+        has_finalizer = self.finalizer in finalizers
+        if not is_deleting(obj) and not has_finalizer:
             await self._set(obj, [*finalizers, self.finalizer])
-        elif is_deleting(obj) and held and not self.in_use(obj):
+        elif is_deleting(obj) and has_finalizer and not self.in_use(obj):
             await self._set(obj, [f for f in finalizers if f != self.finalizer])
         return None
 

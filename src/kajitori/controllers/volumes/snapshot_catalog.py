@@ -38,7 +38,7 @@ class SnapshotCatalog:
 
     @property
     def is_complete(self) -> bool:
-        """Whether an object that is not in the caches can be taken as absent."""
+        """Whether all snapshot kinds have been listed, so that an object that is not in the caches does not exist."""
         return all(self._informer(kind) is not None for kind in snapshots.KINDS)
 
     def _informer(self, kind: Resource) -> Informer | None:
@@ -74,7 +74,7 @@ class SnapshotCatalog:
         return self.claims.by_index(_BY_SNAPSHOT, str(snapshot))
 
     def is_needed(self, snapshot: Object) -> bool:
-        """Whether the snapshot must keep its data."""
+        """Whether the snapshot must keep its data: it is not being deleted, or a claim is being restored from it."""
         return not is_deleting(snapshot) or (snapshots.is_ready(snapshot) and any(self.restoring(key_of(snapshot))))
 
     def is_being_copied(self, volume: Object) -> bool:
@@ -84,7 +84,10 @@ class SnapshotCatalog:
         return bool(self.find(SNAPSHOT_CONTENT, _unfinished_source, name_of(volume)))
 
     def data_for(self, claim: Object) -> tuple[Object | None, str]:
-        """The volume that holds the data of the snapshot that a claim restores, or why there is none."""
+        """Return the volume with the data of the snapshot that a claim restores, and "".
+
+        If there is none, return None and the reason, worded to follow the snapshot's name in a message.
+        """
         snapshot = self.get(SNAPSHOT, source_of(claim)["name"], namespace_of(claim))
         if snapshot is None:
             return None, "must be an existing VolumeSnapshot in the claim's namespace"

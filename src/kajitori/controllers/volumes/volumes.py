@@ -80,7 +80,11 @@ class VolumeController(Controller):
         return claim if uid_of(claim) == ref["uid"] else None
 
     async def _give_back(self, volume: Object) -> float | None:
-        """The claim chose another volume. Only one that was provisioned for it may be deleted."""
+        """Free a volume whose claim was bound to another volume.
+
+        If it was dynamically provisioned and has the policy Delete, it is released for deletion. Any other volume
+        becomes available again.
+        """
         is_provisioned = PROVISIONED_BY_ANNOTATION in annotations_of(volume)
         if is_provisioned and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete":
             return await self._release(volume)
@@ -88,7 +92,10 @@ class VolumeController(Controller):
         return None
 
     async def _release(self, volume: Object) -> float | None:
-        """The claim is gone: handle the volume according to its reclaim policy."""
+        """Mark a volume that has lost its claim as Released, and apply its reclaim policy.
+
+        Returns the seconds until the next attempt, if deleting or recycling has failed.
+        """
         if status_of(volume).get("phase") not in ("Released", "Failed"):
             volume = await self._set_phase(volume, "Released")
         policy, spec = volume["spec"].get("persistentVolumeReclaimPolicy") or "Retain", volume["spec"]
@@ -129,10 +136,8 @@ class VolumeController(Controller):
 
     async def _recycle(self, volume: Object) -> float | None:
         """Wipe the volume with a pod; each event of that pod wakes this controller."""
-        pod, wait_s = (
-            self.pods.get(recycler_key(volume)),
-            self._again_s.get(name_of(volume), 0) - self.clock.monotonic(),
-        )
+        pod = self.pods.get(recycler_key(volume))
+        wait_s = self._again_s.get(name_of(volume), 0) - self.clock.monotonic()
         if pod is None and wait_s > 0:
             return wait_s
         if pod is None:
@@ -157,7 +162,11 @@ class VolumeController(Controller):
             await self._set_phase(volume, "Failed", message)
 
     async def _unbind(self, volume: Object) -> None:
-        """Undo a binding that a controller made, but keep a user's reservation."""
+        """Make the volume Available again.
+
+        Its `claimRef` is removed if a controller set it. If a user did, only the uid is removed, so the volume stays
+        reserved for a claim of that name.
+        """
         reference = None if ANNOTATION_BOUND_BY_CONTROLLER in annotations_of(volume) else {"uid": None}
         version = volume["metadata"]["resourceVersion"]
         metadata = {"resourceVersion": version, "annotations": {ANNOTATION_BOUND_BY_CONTROLLER: None}}
