@@ -254,13 +254,23 @@ def test_a_mistake_is_rejected_before_the_run(experiment, message):
 
 
 def test_the_report_has_the_tables_and_figures_of_services(tmp_path):
-    policies = [{"name": "fixed"}, {"name": "hpa", "autoscaler": hpa()}]
+    policies = ["fixed", {"name": "hpa", "autoscaler": hpa()}]
     experiment = with_service(requests={**WAVE, "noise": 0.1}, replicas=12) | {"policies": policies, "seeds": "1-2"}
-    results = lab.run(experiment, out=tmp_path, progress=False)
+    results = lab.run(experiment, out=tmp_path, progress=False, nodes=[{"cpu": 32, "price": 1, "watts": 9}])
     assert not results.warnings and results.requests("hpa", 2)["pods"].max() > 12
     assert {"tradeoff", "load", "replicas", "latency"} <= {file.stem for file in (tmp_path / "figures").iterdir()}
     assert (tmp_path / "services/fixed-1.csv").read_text().splitlines()[1].startswith("web,")
+    headers = re.findall(r"<thead>.*?</thead>", (tmp_path / "report.html").read_text())
+    assert max(header.count("<th ") for header in headers) <= 10 and "scalings" in "".join(headers)
     assert re.search(r"pod hours +[-+]\d.*\[", repr(results))
+
+
+def test_the_line_of_the_latency_has_a_gap_while_no_request_is_served(tmp_path):
+    def lines(events):
+        lab.run(with_service(requests=10), events=events, out=tmp_path, progress=False)
+        return re.findall(r'<polyline [^>]*stroke="#0072b2"', (tmp_path / "figures/latency.svg").read_text())
+
+    assert len(lines([{"at": "2m", "fail": "w", "for": "2m"}])) == len(lines([])) + 1
 
 
 def with_manifests(tmp_path, *objects):

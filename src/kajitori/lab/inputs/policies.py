@@ -248,8 +248,8 @@ def entry_of(document: Section, number: int, given: Any) -> Section:
         if named and all(given.get(field) is None for field in _CONTENT):
             given = given | {_field_of(named): named.name}
         return Section(document.file, place, given)
-    if given == DEFAULT:
-        return Section(document.file, place, {"name": DEFAULT})
+    if given in (DEFAULT, FIXED):
+        return Section(document.file, place, {"name": given})
     if isinstance(given, str):
         if given not in (*BUILT_IN, *QUEUE_POLICIES):
             known = ", ".join([DEFAULT, *BUILT_IN, *QUEUE_POLICIES])

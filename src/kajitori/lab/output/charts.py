@@ -26,6 +26,8 @@ class Line(NamedTuple):
     ys: Floats
     lows: Floats
     highs: Floats
+    breaks: Sequence[int] = ()
+    """The indexes of the points that follow a gap in the line."""
 
 
 class Mark(NamedTuple):
@@ -68,11 +70,13 @@ def line_chart(
         if are_points:
             drawing.shapes += [Shape(bar, color, 0.7, is_clipped=True) for bar in np.stack((lows, highs), axis=1)]
         elif (line.lows < line.highs).any():
-            drawing.shapes.append(Shape(np.vstack((highs, lows[::-1])), fill=color, opacity=0.15, is_clipped=True))
+            for upper, lower in zip(np.split(highs, line.breaks), np.split(lows, line.breaks), strict=True):
+                drawing.shapes.append(Shape(np.vstack((upper, lower[::-1])), fill=color, opacity=0.15, is_clipped=True))
     _border(drawing)
     for at, line in enumerate(lines.values()):
         points = place(line.xs, line.ys)
-        drawing.shapes.append(_stroke(line.number, points)._replace(is_clipped=True))
+        parts = np.split(points, line.breaks)
+        drawing.shapes += [_stroke(line.number, part)._replace(is_clipped=True) for part in parts]
         shown = [point for point, x, y in zip(points, line.xs, line.ys, strict=True) if x_axis.has(x) and y_axis.has(y)]
         step = 1 if are_points else max(1, len(shown) // _MARKERS_PER_LINE)
         first = int(step * (at + 0.5) / len(lines))  # staggered, so that equal lines stay visible

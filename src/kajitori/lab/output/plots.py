@@ -42,6 +42,13 @@ def band(number: int, xs: Floats, rows: Sequence[Floats]) -> Line:
     return Line(number, xs, values.mean(axis=0), values.min(axis=0), values.max(axis=0))
 
 
+def band_with_gaps(number: int, xs: Floats, rows: Sequence[Floats]) -> Line:
+    """The same over the seeds that have a value. The line is interrupted where all are NaN."""
+    known = np.flatnonzero(~np.isnan(rows).all(axis=0))
+    values, breaks = np.array(rows)[:, known], (np.flatnonzero(np.diff(known) > 1) + 1).tolist()
+    return Line(number, xs[known], np.nanmean(values, 0), np.nanmin(values, 0), np.nanmax(values, 0), breaks)
+
+
 def metric_unit(metric: str, values: Floats, *, of_differences: bool = False) -> tuple[float, str]:
     """The size of the unit for these values, and the title of their axis."""
     title = capitalized(title_of(metric))

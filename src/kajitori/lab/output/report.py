@@ -1,5 +1,6 @@
 """report.html: one file without scripts or external resources."""
 
+import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from html import escape
@@ -15,9 +16,10 @@ from kajitori.lab.output.figures import unknown_choices
 from kajitori.lab.output.plots import Figure
 from kajitori.lab.output.run_result import RunFailure, warnings_of
 from kajitori.lab.output.summaries import Points, Summary, summaries
-from kajitori.lab.output.tables import ByPolicy, as_latex, merged
+from kajitori.lab.output.tables import ByPolicy, Table, as_latex, merged
 
 _LISTED_MAX = 200
+_COLUMNS_MAX = 9
 _STYLE = """
 body { font: 15px/1.5 Georgia, "Times New Roman", serif; color: #111; background: #fff; max-width: 1040px;
   margin: 2rem auto; padding: 0 1.2rem }
@@ -62,14 +64,22 @@ def tables_html(points: Points) -> str:
     return "".join(_table_html(number, each) for number, each in enumerate(summaries(points), 1))
 
 
-def _table_html(number: int, summary: Summary) -> str:
-    (header, *rows), keys = ([escape(cell) for cell in row] for row in summary.table), summary.keys
+def _grid_html(table: Table, keys: int) -> str:
+    header, *rows = ([escape(cell) for cell in row] for row in table)
     names = ("".join(f'<th scope="row">{cell}</th>' for cell in row[:keys]) for row in rows)
     cells = ("".join(f"<td>{cell}</td>" for cell in row[keys:]) for row in rows)
     body = "".join(f"<tr>{name}{rest}</tr>" for name, rest in zip(names, cells, strict=True))
     titles = "".join(f'<th scope="col">{title}</th>' for title in header)
-    return (
-        f'<div class="scroll"><table><thead><tr>{titles}</tr></thead><tbody>{body}</tbody></table></div>'
+    return f'<div class="scroll"><table><thead><tr>{titles}</tr></thead><tbody>{body}</tbody></table></div>'
+
+
+def _table_html(number: int, summary: Summary) -> str:
+    """A wide table continues below, so that its last columns are not off the page."""
+    table, keys = summary.table, summary.keys
+    count = max(1, len(table[0]) - keys)
+    width = math.ceil(count / math.ceil(count / _COLUMNS_MAX))
+    parts = ([[*row[:keys], *row[at : at + width]] for row in table] for at in range(keys, keys + count, width))
+    return "<br>".join(_grid_html(part, keys) for part in parts) + (
         f'<p class="note"><b>Table {number}.</b> {escape(summary.caption)}</p>'
         f"<details><summary>Table {number} in LaTeX</summary><pre>{escape(as_latex(summary.table))}</pre></details><br>"
     )

@@ -11,7 +11,7 @@ from kajitori.lab.inputs.presentation import FigureChoice
 from kajitori.lab.output.axes import linear_axis
 from kajitori.lab.output.charts import Line
 from kajitori.lab.output.intervals import estimate
-from kajitori.lab.output.plots import Figure, Plots, band
+from kajitori.lab.output.plots import Figure, Plots, band_with_gaps
 from kajitori.lab.output.run_result import Floats, RunResult
 from kajitori.lab.output.tables import ByPolicy, capitalized, title_of, values_of
 from kajitori.lab.output.time_figures import TimeFigures
@@ -56,12 +56,16 @@ class ServiceFigures:
         xs = (rows["time_s"] + rows["length_s"] / 2)[::count] / size
 
         def course(run: RunResult) -> Floats:
-            by_service = np.nan_to_num(run.requests[column]).reshape(-1, count)
-            return np.asarray(by_service.max(axis=1) if column in _OF_THE_WORST else by_service.sum(axis=1))
+            """NaN without requests to measure: a latency of 0 would make an outage look like the best time."""
+            by_service = run.requests[column].reshape(-1, count)
+            return np.asarray(np.fmax.reduce(by_service, 1) if column in _OF_THE_WORST else by_service.sum(axis=1))
 
-        lines = {
-            name: band(self._plots.numbers[name], xs, list(map(course, runs))) for name, runs in self._runs.items()
-        }
+        lines = {}
+        for name, runs in self._runs.items():
+            if len((line := band_with_gaps(self._plots.numbers[name], xs, list(map(course, runs)))).xs):
+                lines[name] = line
+        if not lines:
+            return
         if count > 1:
             caption += " Of the worst service." if column in _OF_THE_WORST else " All services together."
         if column == "latency_p95_ms" and not choice.y_scale:
@@ -76,7 +80,7 @@ class ServiceFigures:
             if violations := values_of(runs, _VIOLATIONS):
                 mean, low, high = estimate(violations)
                 ends = np.nan_to_num([[np.mean(values_of(runs, cost))], [mean], [max(low, 0)], [high]], nan=mean)
-                lines[name] = Line(self._plots.numbers[name], *ends)
+                lines[name] = Line(self._plots.numbers[name], xs=ends[0], ys=ends[1], lows=ends[2], highs=ends[3])
         if not lines:
             return
         x_axis = linear_axis(capitalized(title_of(cost)), 0, 1.05 * max(line.xs[0] for line in lines.values()))
